@@ -19,5 +19,5 @@ export const order = createMachine({
 });
 
 export default defineSystem({
-  families: { order: { machine: order, persist: true, keepDeadlines: true, membersMax: Infinity } },
+  families: { order: { machine: order, persist: true, membersMax: Infinity } },
 });

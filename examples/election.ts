@@ -81,8 +81,11 @@ const server = setup({
   },
 });
 
+/** A restarted server waits for a whole election timeout, so that it can find the leader. */
+const actor = { machine: server, persist: true, keepDeadlines: false };
+
 export default defineSystem({
-  actors: Object.fromEntries(SERVERS.map((name) => [name, { machine: server, persist: true }])),
+  actors: Object.fromEntries(SERVERS.map((name) => [name, actor])),
   // The leader of each term so far.
   memory: () => new Map<number, string>(),
   invariant: (servers, { memory: leaders }) => {

@@ -98,8 +98,8 @@ const clerk = setup({
 export default defineSystem({
   actors: {
     server: { machine: server, persist: true },
-    ann: { machine: clerk, persist: true },
-    bob: { machine: clerk, persist: true },
+    ann: { machine: clerk, persist: true, keepDeadlines: false },
+    bob: { machine: clerk, persist: true, keepDeadlines: false },
   },
   // As in the lab, only a clerk repeats a request. If the network did, the copy of a first attempt
   // could be refused, and the clerk would report a put as failed although it took effect.

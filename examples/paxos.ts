@@ -98,10 +98,13 @@ const acceptor = setup({
   },
 });
 
+/** A restarted proposer waits for a whole timeout again. */
+const proposing = { machine: proposer, persist: true, keepDeadlines: false };
+
 export default defineSystem({
   actors: {
-    p: { machine: proposer, input: { ballot: 1, value: 'red' }, persist: true },
-    q: { machine: proposer, input: { ballot: 2, value: 'blue' }, persist: true },
+    p: { ...proposing, input: { ballot: 1, value: 'red' } },
+    q: { ...proposing, input: { ballot: 2, value: 'blue' } },
     a: { machine: acceptor, persist: true },
     b: { machine: acceptor, persist: true },
     c: { machine: acceptor, persist: true },

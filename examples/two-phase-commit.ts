@@ -96,7 +96,13 @@ const participant = setup({
 
 export default defineSystem({
   actors: {
-    coordinator: { machine: coordinator, input: { participants: ['a', 'b'] }, persist: true },
+    // A restarted coordinator waits for a whole timeout again.
+    coordinator: {
+      machine: coordinator,
+      input: { participants: ['a', 'b'] },
+      persist: true,
+      keepDeadlines: false,
+    },
     a: { machine: participant, persist: true },
     b: { machine: participant, persist: true },
   },

@@ -49,6 +49,6 @@ server.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1', () => {
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => {
     server.close();
-    void system.close({ finishPromises: true });
+    void system.close();
   });
 }

@@ -37,7 +37,7 @@ const order = setup({
 });
 
 export default defineSystem({
-  families: { order: { machine: order, persist: true, keepDeadlines: true } },
+  families: { order: { machine: order, persist: true } },
   // The search sends these events, in any order.
   requests: {
     order: { keys: ['A', 'B'], events: [{ send: { type: 'add', cents: 300 }, times: 2 }, 'pay'] },

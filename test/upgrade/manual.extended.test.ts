@@ -19,7 +19,24 @@ interface Edit {
   readonly to: string;
 }
 
-const EDITS: readonly Edit[] = [];
+const OPERATING = 'docs/operating/actors.md';
+const EDITS: readonly Edit[] = [
+  {
+    step: 'let the promise reject a bad response',
+    page: OPERATING,
+    from: '{ body: { id: 7 } } : {}',
+    to: '{ body: { id: 7 } } : Promise.reject(new TypeError())',
+  },
+  { step: 'stores the outcome and fails', page: OPERATING, from: '6 { total', to: '1 { total' },
+  {
+    step: 'To list the occupied states',
+    page: OPERATING,
+    from: 'await orders.count());',
+    to: `await orders.count().then((it) => {
+      return { ...it, states: Object.fromEntries(Object.entries(it.states).filter(([, n]) => n > 0)) };
+    }));`,
+  },
+];
 
 const PAGE = /^(README|examples\/README|docs\/(start|guides|operating|reference)\/.+)\.md$/;
 

@@ -170,13 +170,15 @@ export const OVERFLOW_EVENT = 'messages_dropped';
 export const LATE_CALL_EVENT = 'late_port_call';
 /** The `LogLine.event` for an exception that a user's actor or its family has survived. */
 export const STEP_FAILED_EVENT = 'step_failed';
+/** The `LogLine.event` for an unhandled rejection on a thread of a user's system. */
+export const UNHANDLED_REJECTION_EVENT = 'unhandled_rejection';
 /** The `LogLine.event` for a `close` that has stopped actors which still had work. */
 export const DRAIN_TIMEOUT_EVENT = 'drain_timed_out';
 /** The `LogLine.event` for a restart that has read a user's module again, which may be edited. */
 export const MODULE_LOADED_EVENT = 'module_loaded';
 /** The `LogLine.event` for stored state that no actor of a user's module will load. */
 export const UNUSED_STATE_EVENT = 'unused_state';
-/** The `event` of the warning that stored states lack a field of the initial context. */
+/** The `event` of the warning that stored states may have lost a renamed field. */
 export const MISSING_FIELDS_EVENT = 'missing_fields';
 /** The `event` of the warning that `skipIncompatible` has set members aside. */
 export const SKIPPED_MEMBERS_EVENT = 'members_skipped';

@@ -53,8 +53,11 @@ export const DEFAULT_SUPERVISION: SupervisionPolicy = {
 /** A supervisor remembers this many crashes. A higher `restartsMax` is never exceeded. */
 const REMEMBERED_CRASHES_MAX = 4096;
 
-/** `refused` is the answer to the last crash. `final` also applies to all later ones. */
-const VERDICT = { restart: 0, refused: 1, final: 2 } as const;
+/**
+ * `refused` is the answer to the last crash. `final` also applies to all later ones. `reset` means
+ * that no crash has followed an explicit restart.
+ */
+const VERDICT = { restart: 0, refused: 1, final: 2, reset: 3 } as const;
 
 /** The size of the memory in which a `Supervisor` with this policy counts crashes. */
 export function crashLogBytes(policy: Partial<SupervisionPolicy> = {}): number {
@@ -87,7 +90,12 @@ export class Supervisor {
   }
 
   get hasGivenUp(): boolean {
-    return this.#verdict[0] !== VERDICT.restart;
+    return this.#verdict[0] === VERDICT.refused || this.#verdict[0] === VERDICT.final;
+  }
+
+  /** At the start of an incarnation, whether an explicit restart has caused that start. */
+  get wasReset(): boolean {
+    return this.#verdict[0] === VERDICT.reset;
   }
 
   /** Refuses all restarts until `reset`. */
@@ -95,9 +103,9 @@ export class Supervisor {
     this.#verdict[0] = VERDICT.final;
   }
 
-  /** Forgets all crashes. */
+  /** Forgets all crashes, for an explicit restart. */
   reset(): void {
-    this.#verdict[0] = VERDICT.restart;
+    this.#verdict[0] = VERDICT.reset;
     this.#expiriesMs.fill(0);
     this.#repairs = new RepairLimit();
     this.#exhaustedDeathsMs = [];

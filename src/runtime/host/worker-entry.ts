@@ -176,7 +176,7 @@ class ThreadMain {
         this.#post({ type: 'observed' });
         break;
       case 'stop':
-        void this.#stop('stopped');
+        detach(this.#stop('stopped'));
         break;
       case 'checkFiles':
         for (const actor of this.#actors) this.#host.guard(actor, () => actor.checkFiles());
@@ -212,12 +212,12 @@ class ThreadMain {
         await nextTurn();
         bootNext();
       };
-      this.#booting = this.#booting.then(() => new Promise((bootNext) => void boot(bootNext)));
+      this.#booting = this.#booting.then(() => new Promise((bootNext) => detach(boot(bootNext))));
       return;
     }
     const tenant = this.#hosted.get(command.actor);
     if (tenant === undefined) return;
-    if (command.type === 'endTenant') void this.#endTenant(tenant, command.isClean);
+    if (command.type === 'endTenant') detach(this.#endTenant(tenant, command.isClean));
     else tenant.resume();
   }
 
@@ -304,7 +304,7 @@ class ThreadMain {
   #finish(): void {
     const { length } = this.#boot.setups;
     const isOver = length > 0 && length === this.#actors.length;
-    if (isOver && this.#actors.every((actor) => actor.isFinished)) void this.#stop('finished');
+    if (isOver && this.#actors.every((actor) => actor.isFinished)) detach(this.#stop('finished'));
   }
 
   async #stop(reason: 'stopped' | 'finished'): Promise<void> {
@@ -334,8 +334,8 @@ class ThreadMain {
   /** A dedicated thread is one failure domain, so an exception in any of its actors ends it. */
   #fail(actor: string, error: unknown): void {
     const hosted = this.#hosted.get(actor) as Hosted;
-    if (this.#boot.setups.length === 0) void this.#endTenant(hosted, false, { error });
-    else void this.#repairAndExit(hosted, error);
+    if (this.#boot.setups.length === 0) detach(this.#endTenant(hosted, false, { error }));
+    else detach(this.#repairAndExit(hosted, error));
   }
 
   /** Ends a dedicated thread. It exits at once, unless a replica can repair its files. */
@@ -380,4 +380,13 @@ class ThreadMain {
   #post(message: FromThread): void {
     this.#boot.control.postMessage(message);
   }
+}
+
+/** A system's thread survives unhandled rejections. A failure of the runtime must still end it. */
+function detach(work: Promise<unknown>): void {
+  work.catch((error: unknown) => {
+    process.nextTick(() => {
+      throw error;
+    });
+  });
 }

@@ -43,7 +43,7 @@ export const KIND = {
   /** A typed array or a `DataView`, with its class name. */
   view: 20,
   bytes: 21,
-  /** An object without a prototype. Only `conclave/system` writes it, from release 0.7.0. */
+  /** An object without a prototype. Only `conclave/system` writes it. */
   dictionary: 22,
 } as const;
 

@@ -20,8 +20,7 @@ export const ERROR_CODES = {
   NO_SUCH_ACTOR: 'No actor or endpoint has this name.',
   NAME_IN_USE: 'A running actor or endpoint already has this name.',
   NAMES_EXHAUSTED: 'The actor system has reached its limit on names. Raise namesMax.',
-  TIMEOUT:
-    "No reply arrived in time, or an actor's step threw. The operation may have taken effect.",
+  TIMEOUT: 'No reply arrived in time. The operation may have taken effect.',
   CLOSED: 'The system or handle has been closed.',
   GROUP_EXISTS: 'A group with this number has already joined the store.',
   UNKNOWN_GROUP: 'The store has no group with this number.',
@@ -40,8 +39,7 @@ export const ERROR_CODES = {
   STORAGE: 'A file cannot be read, written or synced. Unacknowledged writes may be lost.',
   INTERRUPTED: 'A process signal or an AbortSignal stopped the operation.',
   NOT_FOUND: 'The durable instance, or the member of a family, does not exist.',
-  STEP_FAILED:
-    'A durable machine threw, looped or made a state that cannot be stored. See `cause`.',
+  STEP_FAILED: 'A machine threw, looped or made a state that cannot be stored. See `cause`.',
   EVENT_IGNORED: 'A strict call takes no transition, or a failed durable instance ignores a send.',
   INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',

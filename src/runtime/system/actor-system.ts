@@ -441,16 +441,18 @@ export class ActorSystem {
    *
    * @internal
    */
-  async drain(timeoutMs: number): Promise<void> {
-    const busy = await drainThreads(timeoutMs, {
+  async drain(timeoutMs: number, waitsAgain: () => boolean = () => false): Promise<void> {
+    let waits = 1;
+    const counted = (): boolean => waitsAgain() && ++waits > 0;
+    const busy = await drainThreads(timeoutMs, counted, {
       threads: () => this.#threads.values(),
       actorsOf: ({ thread }) => this.actors.filter((it) => this.#cell(it).thread.thread === thread),
       router: this.#router,
     });
     if (busy.length === 0) return;
     const message =
-      `close() stops these busy actors after ${timeoutMs} ms, and their pending messages are ` +
-      `lost: ${listOf(busy)}. To wait longer, pass drainMs`;
+      `close() stops these busy actors after ${waits * timeoutMs} ms, which aborts their ` +
+      `promises and loses their pending messages: ${listOf(busy)}. To wait longer, pass drainMs`;
     this.warn(DRAIN_TIMEOUT_EVENT, message, { actors: busy });
   }
 

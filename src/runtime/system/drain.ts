@@ -21,12 +21,20 @@ interface DrainedSystem {
   readonly router: ThreadRouter;
 }
 
-/** Resolves with the actors that are still busy after `timeoutMs`, or earlier with none. */
-export async function drainThreads(timeoutMs: number, system: DrainedSystem): Promise<Address[]> {
+/**
+ * Resolves with the actors that are still busy after `timeoutMs`, or earlier with none. Each time
+ * that `waitsAgain` returns true, the wait continues for another `timeoutMs`.
+ */
+export async function drainThreads(
+  timeoutMs: number,
+  waitsAgain: () => boolean,
+  system: DrainedSystem,
+): Promise<Address[]> {
   const { router } = system;
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<undefined>((resolve) => {
-    timer = setTimeout(() => resolve(undefined), Math.min(timeoutMs, TIMER_MS_MAX));
+    const expire = (): unknown => (waitsAgain() ? timer?.refresh() : resolve(undefined));
+    timer = setTimeout(expire, Math.min(timeoutMs, TIMER_MS_MAX));
   });
   /** The input count of each actor in the previous round, or -1 if the actor was busy. */
   let counts = new Map<Address, number>();

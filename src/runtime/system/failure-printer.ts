@@ -8,6 +8,7 @@ import {
   OVERFLOW_EVENT,
   SKIPPED_MEMBERS_EVENT,
   STEP_FAILED_EVENT,
+  UNHANDLED_REJECTION_EVENT,
   UNUSED_STATE_EVENT,
 } from '../host/control-protocol.js';
 import { type Failure, failureError } from '../host/failure.js';
@@ -20,6 +21,7 @@ const PRINTED_EVENTS = [
   OVERFLOW_EVENT,
   LATE_CALL_EVENT,
   STEP_FAILED_EVENT,
+  UNHANDLED_REJECTION_EVENT,
   DRAIN_TIMEOUT_EVENT,
   UNUSED_STATE_EVENT,
   MISSING_FIELDS_EVENT,
@@ -34,7 +36,7 @@ export class FailurePrinter {
     if (event.type === 'log') {
       if (!PRINTED_EVENTS.includes(event.event ?? '')) return;
       const { actor, message, fields } = event;
-      const failure = event.event === STEP_FAILED_EVENT ? fields?.['error'] : undefined;
+      const failure = fields?.['error'];
       const details = failure ? `\n${inspect(failureError(failure as Failure))}` : '';
       print((actor && `actor '${actor}': `) + message + details);
     } else if (event.type === 'exited' && event.death.cause === 'failed') {

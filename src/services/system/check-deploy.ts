@@ -7,8 +7,9 @@ import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { DeployReport } from '../durable/api/queries.js';
 import { requirePersist } from './application/placement.js';
+import { filledFieldsWarning } from './deploys/added-fields.js';
 import { type Misfit, UNCLAIMED } from './deploys/migration.js';
-import { incompatibleError, missingFieldsWarning, StateLoader } from './deploys/state-loader.js';
+import { incompatibleError, StateLoader } from './deploys/state-loader.js';
 import { memberOf } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { SystemOptions } from './options.js';
@@ -37,7 +38,7 @@ export interface CheckDeployOptions extends Pick<SystemOptions, 'module'> {
  * const isSafe = ({ broken, warnings }: SystemDeployReport) => broken + warnings.length === 0;
  */
 export interface SystemDeployReport extends DeployReport {
-  /** The start's warnings of context fields that stored states lack. */
+  /** The start's warnings of new context fields that may be renamed ones. */
   readonly warnings: readonly string[];
 }
 
@@ -64,12 +65,12 @@ export async function check(options: CheckDeployOptions): Promise<SystemDeployRe
       const loader = isSameKind ? loaders.get(owner) : undefined;
       const loaded = loader?.load(name, record, bytes.length - record.length) ?? UNCLAIMED;
       report.total++;
-      if (!('problem' in loaded)) report.upgraded += Number(loaded.record !== undefined);
+      if (!('problem' in loaded)) report.upgraded += Number(loaded.isUpgraded === true);
       else if (++report.broken <= EXAMPLES_MAX) report.examples.push(errorOf(owner, name, loaded));
     }
   }
-  const warnings = [...loaders].flatMap(([name, { missingFields }]) => {
-    return missingFields.size > 0 ? missingFieldsWarning(name, [...missingFields.keys()]) : [];
+  const warnings = [...loaders].flatMap(([name, { filledFields }]) => {
+    return filledFields.size > 0 ? filledFieldsWarning(name, [...filledFields.keys()]) : [];
   });
   return { ...report, warnings };
 }

@@ -32,8 +32,8 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
    */
   readonly persist?: boolean;
   /**
-   * With `persist`, a timer keeps its due time across restarts. By default, it starts again from
-   * its beginning.
+   * With `persist`, a timer keeps its due time across restarts. False starts it again from its
+   * beginning, as the timeouts of a protocol need.
    */
   readonly keepDeadlines?: boolean;
   /** `startSystem` calls it for each stored state that does not fit, or has another `version`. */

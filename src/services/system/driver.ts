@@ -74,6 +74,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   readonly host: Host;
   readonly outbox = new Outbox();
   readonly running = new Map<Invoke, RunningInvoke>();
+  readonly settled: InstanceDriver['settled'] = new Map();
   /** While the pacer runs a batch, this list gets the receiver of each message. */
   receivers: Address[] | undefined;
   protected readonly context: PortContext;

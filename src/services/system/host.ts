@@ -8,10 +8,7 @@ import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { MemberTimers } from './families/member-timers.js';
 import type { Step, StepperHost } from './stepping/stepper.js';
-import type { ActorState, Invoke } from './storage/records.js';
-
-/** How an invoke has ended. */
-export type Outcome = { readonly output: unknown } | { readonly error: unknown };
+import type { ActorState, Invoke, Outcome } from './storage/records.js';
 
 /** The state after a step. For a persistent actor, that is a record which is on disk. */
 export type PublishedState = AnyMachineSnapshot | Uint8Array;
@@ -83,7 +80,7 @@ export interface MachineHost extends StepperHost {
   readonly now?: (() => Micros) | undefined;
   /** Whether the application has called `close`. */
   isClosing(): boolean;
-  /** Whether `close` waits for the running promises. */
+  /** Whether `close` waits for the running promises. Called only while there are some. */
   finishesPromises?(): boolean;
   /** Called once the states that the start has migrated are on disk. */
   readonly onDeployed?: (() => void) | undefined;

@@ -2,25 +2,35 @@
  * One running machine: a named actor, or the member of a family. It takes the steps, makes their
  * records, and passes their effects to the outbox. It also decides what a failed step costs:
  *
- * - The step of a message is undone. An actor without `persist` starts afresh instead.
+ * - The step of a message is undone. Without `persist`, its changes in place stay.
+ * - If the step for a promise's outcome fails, a persistent instance stores that outcome, and stays
+ *   down. Each later start repeats the step.
  * - Any other failure stops the instance, and its driver has it restarted.
  */
 import type { AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import type { StepListener } from '../../../actors/define-actor.js';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Envelope, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemFamily } from './define.js';
-import type { MachineHost, Outcome, PublishedState, RunningInvoke } from './host.js';
-import { APPLICATION, withoutServer } from './messaging/addresses.js';
+import type { MachineHost, PublishedState, RunningInvoke } from './host.js';
 import { assertEvent, plainEvent, type SystemMessage } from './messaging/messages.js';
 import { hideSender, withSender } from './messaging/peers.js';
 import type { Outbox } from './outbox.js';
 import { type IdleStage, STOPPED, type Stage } from './stages.js';
 import { eventOfTimer, restartInputs, settleInvoke } from './stepping/machine-inputs.js';
 import { type Effect, MachineStepper, type Step } from './stepping/stepper.js';
-import { type ActorState, decodeRecord, type Invoke, isSameBytes } from './storage/records.js';
+import type { Outcome } from './storage/records.js';
+import {
+  type ActorState,
+  decodeRecord,
+  type Invoke,
+  isSameBytes,
+  type StoredOutcome,
+} from './storage/records.js';
+import { copyOfOutcome, recordWithOutcomes, unstorableError } from './storage/stored-outcomes.js';
 
 /** Once the records of a batch are this large, subscribers skip to its last one. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -32,6 +42,8 @@ export interface StepFailure {
   readonly error: Error;
   /** The step itself succeeded, but its state cannot be stored. */
   readonly isUnstorable?: boolean;
+  /** No transition handles the invoke's error. */
+  readonly isUnhandled?: boolean;
   /** The supervisor must not restart the instance. */
   readonly isFinal?: boolean;
 }
@@ -53,6 +65,8 @@ export interface InstanceDriver {
   readonly outbox: Outbox;
   /** The invokes of all its instances that have started, and have not ended. */
   readonly running: Map<Invoke, RunningInvoke>;
+  /** The outcomes of persistent instances' promises that wait for their steps, oldest first. */
+  readonly settled: Map<MachineInstance, Map<Invoke, StoredOutcome>>;
   /** Runs `work` in a turn, after the inputs that are in the mailbox now. */
   post(port: string, label: string, work: () => void): void;
   /** Like `post`, for an event from a callback or a late `self.send()`. */
@@ -136,17 +150,28 @@ export class MachineInstance {
       return step;
     }
     this.#stoppedIn = undefined;
-    const hasWork = stored && !restartInputs(stepper, this.#driver).next().done;
+    const hasWork =
+      stored?.invokes.some((it) => it.outcome) ||
+      (stored && !restartInputs(stepper, this.#driver).next().done);
     if (hasWork) this.#stage = { name: 'recovering', stepper, postponed: [] };
     this.#publish();
     this.#perform(undefined, cause, step);
     return undefined;
   }
 
-  /** After a restart, handles the restart event and the overdue timers, and starts the invokes. */
-  recover(): void {
+  /**
+   * After a restart, handles the stored outcomes, the restart event and the overdue timers, and
+   * then starts the invokes. With `isRetry`, the application has asked for this very restart.
+   */
+  recover({ isRetry }: { readonly isRetry: boolean }): void {
     const stage = this.#stage;
     if (stage.name !== 'recovering') return;
+    for (const invoke of stage.stepper.state.invokes) {
+      const failure = stage.stepper.isPending(invoke) && this.#repeatOutcome(invoke, { isRetry });
+      if (!failure) continue;
+      this.#crashOn({ error: failure.error, isFinal: true });
+      return;
+    }
     for (const input of restartInputs(stage.stepper, this.#driver)) {
       if ('event' in input) this.#crashOn(this.#step(input.event));
       else {
@@ -166,6 +191,7 @@ export class MachineInstance {
     const { timers = [], invokes = [] } = this.#stepper?.checkpoint() ?? {};
     for (const [name] of timers) driver.cancelTimer(this, name);
     for (const [invoke] of invokes) driver.outbox.whenStored(() => driver.stopInvoke(invoke));
+    driver.settled.delete(this);
     this.#stoppedIn = this.snapshot ?? this.#stoppedIn;
     this.#stage = next;
   }
@@ -199,19 +225,12 @@ export class MachineInstance {
     }
     if (failure === undefined) return;
     stepper.rollBack(before);
-    if (timer.dueMs !== undefined) {
-      // Otherwise the timer would fire at each start, before a message could repair the state.
-      this.#undoChangesInPlace();
-      delete timer.dueMs;
-      this.#store(this.#encode());
-    }
     this.#crashOn(failure);
   }
 
   /** Handles a message, or an event from a callback. Returns false if its step has failed. */
   #handle(event: AnyEventObject, delivery?: Delivery): boolean {
     const driver = this.#driver;
-    const { persist } = driver.spec;
     const { type } = event;
     const failure = this.#step(event);
     if (failure === undefined) return true;
@@ -219,26 +238,34 @@ export class MachineInstance {
     const threw = `the event '${type}'${delivery ? ` from '${delivery.from}'` : ''} threw`;
     if (delivery !== undefined) {
       const message = `the event '${type}' threw in '${this.name}': ${messageOf(error)}`;
-      driver.refuse(delivery, new ConclaveError('TIMEOUT', message, { cause: error }));
+      driver.refuse(delivery, new ConclaveError('STEP_FAILED', message, { cause: error }));
     }
-    const isExcused = persist || withoutServer(delivery?.from ?? '') === APPLICATION;
-    const isCounted = !isExcused || driver.host.countsEveryException;
-    if (isCounted && !driver.survives(this, error)) this.#crashOn({ error, isFinal: true });
-    else if (persist) {
-      driver.host.reportException(this.name, `${threw}, and is dropped`, error);
-      this.#undoChangesInPlace();
-    } else {
-      driver.host.reportException(this.name, `${threw}, so the actor starts afresh`, error);
-      this.stop();
-      this.#crashOn(this.start());
+    if (driver.host.countsEveryException && !driver.survives(this, error)) {
+      this.#crashOn({ error, isFinal: true });
+      return false;
     }
+    driver.host.reportException(this.name, `${threw}, and is dropped`, error);
+    if (driver.spec.persist) this.#undoChangesInPlace();
     return false;
   }
 
   #crashOn(failure: StepFailure | undefined): void {
     if (failure === undefined) return;
+    this.#storeOutcomes();
     this.stop();
     this.#driver.crashed(this, failure);
+  }
+
+  /** Call this while the stepper has the invokes of the record, as it does after a failed step. */
+  #storeOutcomes(): void {
+    const { settled, spec } = this.#driver;
+    const invokes = this.#stepper?.state.invokes ?? [];
+    const pending = [...(settled.get(this) ?? [])].filter(([it]) => invokes.includes(it));
+    if (pending.length === 0) return;
+    const outcomes = new Map(pending.map(([it, outcome]) => [invokes.indexOf(it), outcome]));
+    const state = decodeRecord(this.record as Uint8Array, spec.machine);
+    const record = recordWithOutcomes(state, outcomes, this.#driver.headerBytes(this));
+    if (record !== undefined) this.#store(record);
   }
 
   /** Takes a step and performs its effects. If the step fails, it is rolled back instead. */
@@ -248,7 +275,7 @@ export class MachineInstance {
     const step = this.#attempt(event, () => stepper.step(event));
     if ('error' in step) {
       stepper.rollBack(before);
-      return step;
+      return { ...step, isUnhandled: stepper.hasUnhandledError };
     }
     if (this.#driver.spec.persist) hideSender(event);
     else this.#publish();
@@ -380,9 +407,18 @@ export class MachineInstance {
       });
     };
     const settle = (outcome: Outcome): void => {
+      const isKept = spec.persist === true && driver.running.get(invoke)?.isPromise === true;
+      if (isKept && this.#stepper === stepper) {
+        getOrAdd(driver.settled, this, () => new Map()).set(invoke, copyOfOutcome(outcome));
+      }
       driver.post('invoke', invoke.id, () => {
         driver.running.delete(invoke);
-        if (this.#stepper === stepper && stepper.isPending(invoke)) this.#settle(invoke, outcome);
+        if (this.#stepper !== stepper) return;
+        const failure = stepper.isPending(invoke) ? this.#settle(invoke, outcome) : undefined;
+        // A restart would only repeat the step, or fail to store its state in the same way.
+        this.#crashOn(failure && { ...failure, isFinal: isKept || failure.isUnstorable === true });
+        const settled = driver.settled.get(this);
+        if (settled?.delete(invoke) && settled.size === 0) driver.settled.delete(this);
       });
     };
     driver.outbox.whenStored(() => {
@@ -392,11 +428,32 @@ export class MachineInstance {
     });
   }
 
-  #settle(invoke: Invoke, outcome: Outcome): void {
-    const event = settleInvoke(this.#stepper as MachineStepper, invoke, outcome);
+  /** If the step fails, the invoke stays pending. */
+  #settle(invoke: Invoke, outcome: Outcome): StepFailure | undefined {
+    const stepper = this.#stepper as MachineStepper;
+    const before = stepper.checkpoint();
+    const event = settleInvoke(stepper, invoke, outcome);
     const failure = event && this.#step(event);
-    // A restart would repeat the request, and then fail in the same way.
-    this.#crashOn(failure && { error: failure.error, isFinal: failure.isUnstorable === true });
+    if (failure !== undefined) stepper.rollBack(before);
+    return failure;
+  }
+
+  /**
+   * Repeats the step for a stored outcome. A retry instead forgets an outcome that is missing, or a
+   * rejection that is still unhandled, so that the end of the recovery runs the promise again.
+   */
+  #repeatOutcome(invoke: Invoke, { isRetry }: { isRetry: boolean }): StepFailure | undefined {
+    const { id, outcome } = invoke;
+    if (outcome === undefined) return undefined;
+    const isMissing = 'unstorable' in outcome;
+    const failure: StepFailure | undefined = isMissing
+      ? { error: unstorableError(id, outcome.unstorable) }
+      : this.#settle(invoke, outcome);
+    if (failure === undefined || !isRetry || !(isMissing || failure.isUnhandled)) return failure;
+    this.#undoChangesInPlace();
+    delete invoke.outcome;
+    this.#store(this.#encode());
+    return undefined;
   }
 
   #sendLate(stepper: MachineStepper, event: AnyEventObject, invoke: Invoke | undefined): void {

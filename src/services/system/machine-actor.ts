@@ -43,6 +43,7 @@ class MachineActor extends MachineDriver {
   /** It starts at the limit, so that the records of earlier incarnations are forgotten at once. */
   #bytesSinceForget = FORGET_BYTES;
   readonly #load: (record: Uint8Array) => Uint8Array;
+  readonly #start = { isRetry: this.host.supervisor?.wasReset === true };
 
   constructor(parts: DriverParts, load: (record: Uint8Array) => Uint8Array) {
     super(parts);
@@ -62,7 +63,7 @@ class MachineActor extends MachineDriver {
 
   override receive(inputs: readonly Input[], now: Micros): number {
     this.now = now;
-    this.#instance.recover();
+    this.#instance.recover(this.#start);
     return super.receive(inputs, now);
   }
 

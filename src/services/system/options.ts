@@ -128,9 +128,9 @@ export interface SystemBackup {
 }
 
 export interface CloseOptions {
-  /** The longest wait for the actors. Default 2,000. */
+  /** The longest wait for the actors. Default 2,000, or up to 10,000 while promises run. */
   readonly drainMs?: number;
-  /** Lets running promises finish within `drainMs`. By default, they are aborted at once. */
+  /** By default, running promises may finish. False aborts them at once. */
   readonly finishPromises?: boolean;
 }
 
@@ -196,8 +196,9 @@ export interface MemberRef<M extends AnyStateMachine = AnyStateMachine>
   /** Like the `inspect` of a named actor. Resolves with undefined if the key has no member. */
   inspect(options?: CallOptions): Promise<ActorInspection<M> | undefined>;
   /**
-   * Restarts a failed or crashed member from its stored state, which repeats its pending invokes.
-   * Any other member stays as it is. Rejects with `NOT_FOUND` if the key has no member.
+   * Restarts a failed or crashed member from its stored state. A promise whose rejection is still
+   * unhandled runs again. Any other member stays as it is. Rejects with `NOT_FOUND` if the key has
+   * no member.
    */
   retry(options?: CallOptions): Promise<SnapshotFrom<M>>;
 }
@@ -253,10 +254,13 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
   backup(destination: string | URL, options?: CallOptions): Promise<SystemBackup>;
   /** Ends an actor or a whole family at once, as a crash would. It stays down until `restart`. */
   kill(name: NameIn<S>, options?: Abortable): Promise<void>;
-  /** Kills the actor or the family if it is running, and starts it again. */
+  /**
+   * Kills the actor or the family if it is running, and starts it again. For a named actor, that is
+   * also a `retry`.
+   */
   restart(name: NameIn<S>, options?: Abortable): Promise<void>;
   /**
-   * Refuses new calls, lets the actors finish the messages in flight, and stops them.
+   * Refuses new calls, lets the actors finish their messages and promises, and stops them.
    */
   close(options: CloseOptions): Promise<void>;
   // This signature comes last, so that `close` still fits wherever a callback is expected.

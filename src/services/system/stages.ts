@@ -5,11 +5,11 @@
  *     stored ───start──▶ recovering ──recover──▶ running
  *     stopped ──start──▶ running
  *     recovering, running ──crash──▶ backoff ──start──▶ recovering
- *                         └─crash too often──▶ failed ──retry──▶ recovering
+ *                         └─crash too often, or on an outcome──▶ failed ──retry──▶ recovering
  *
- * A start skips `recovering` if no restart event and no overdue timer is waiting. A removal leads
- * from any stage to `stopped`. A machine in a final state stays in `running`. Only a removal ends
- * the stage `incompatible`.
+ * A start skips `recovering` if no stored outcome, restart event or overdue timer is waiting. A
+ * removal leads from any stage to `stopped`. A machine in a final state stays in `running`. Only a
+ * removal ends the stage `incompatible`.
  */
 import type { Misfit } from './deploys/migration.js';
 import type { Effect, MachineStepper } from './stepping/stepper.js';
@@ -31,7 +31,7 @@ export type IdleStage =
 /** Each start has its own stepper, so late events of an earlier start are recognized. */
 export type Stage =
   | (IdleStage & { readonly stepper?: undefined })
-  /** It handles the restart event and its overdue timers. The effects on invokes wait. */
+  /** It handles its stored outcomes, the restart event and overdue timers. Its invokes wait. */
   | { readonly name: 'recovering'; readonly stepper: MachineStepper; readonly postponed: Effect[] }
   | { readonly name: 'running'; readonly stepper: MachineStepper };
 

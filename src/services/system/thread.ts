@@ -12,7 +12,8 @@ import { redirectOutput } from '../../runtime/loader/thread-output.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep, unixMs } from '../../runtime/support/timers.js';
 import type { SystemDefinition } from './define.js';
-import { missingFieldsWarning, StateLoader } from './deploys/state-loader.js';
+import { filledFieldsWarning } from './deploys/added-fields.js';
+import { StateLoader } from './deploys/state-loader.js';
 import { partitionBinding } from './families/partition.js';
 import {
   loadMembers,
@@ -31,6 +32,7 @@ import {
   type ThreadInput,
   threadHost,
 } from './threads/thread-host.js';
+import { UnhandledRejections } from './threads/unhandled-rejections.js';
 
 const LOADING_POLL_MS = 2;
 /** A new log fills its first file with zeros, and a system may have thousands of named actors. */
@@ -41,6 +43,7 @@ interface LoadedSystem {
   readonly system: SystemDefinition;
   readonly names: SystemNames;
   readonly loads: MailboxLoads;
+  readonly rejections: UnhandledRejections;
   /** Resolves when no actor of the system is loading. */
   allLoaded?: Promise<void>;
   isReported?: true;
@@ -57,9 +60,9 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
     throw usage(`the module has no actor '${name}' in this thread; give the actors fixed names`);
   }
   const isDeploy = Atomics.load(input.deploy.isStored, 0) === 0;
-  const loader = new StateLoader(spec, { isDeploy, unixMs });
+  const loader = new StateLoader(spec, { isDeploy, server: input.server, unixMs });
   const hostOf = (context: PortContext): PartitionHost => {
-    warnOfMissingFields(loader, input, context);
+    warnOfFilledFields(loader, input, context);
     if (!shared.isReported && context.incarnation > 1) {
       context.thread?.report('debug', MODULE_LOADED_EVENT, 'has loaded the module again', {});
     }
@@ -94,9 +97,10 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
   for (const [key, file] of JSON.parse(Buffer.from(input.compiled).toString())) {
     compiledFiles.set(key, file);
   }
+  const rejections = new UnhandledRejections();
   const system = requireSystem(await loadModule(input.module));
   const names = threadNames(system, input.server);
-  return { system, names, loads: new MailboxLoads(input.mailboxes.loads, names) };
+  return { system, names, rejections, loads: new MailboxLoads(input.mailboxes.loads, names) };
 }
 
 function partitionOnThread(
@@ -139,15 +143,15 @@ function partitionOnThread(
 }
 
 /** The partitions of a family share the bits, so that only the first one reports a field. */
-function warnOfMissingFields(
-  { missingFields }: StateLoader,
+function warnOfFilledFields(
+  { filledFields }: StateLoader,
   { name, deploy }: ThreadInput,
   { thread }: PortContext,
 ): void {
-  const bits = [...missingFields.values()].reduce((all, at) => all | (1 << at), 0);
+  const bits = [...filledFields.values()].reduce((all, at) => all | (1 << at), 0);
   if ((bits & ~Atomics.or(deploy.warned, 0, bits)) === 0) return;
-  const fields = [...missingFields.keys()];
-  thread?.report('warn', MISSING_FIELDS_EVENT, missingFieldsWarning(name, fields), { fields });
+  const fields = [...filledFields.keys()];
+  thread?.report('warn', MISSING_FIELDS_EVENT, filledFieldsWarning(name, fields), { fields });
 }
 
 async function untilZero(counters: Int32Array, index: number): Promise<void> {

@@ -6,6 +6,7 @@ import {
   type LogLine,
   MODULE_LOADED_EVENT,
   STEP_FAILED_EVENT,
+  UNHANDLED_REJECTION_EVENT,
 } from '../../runtime/host/control-protocol.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
@@ -148,6 +149,8 @@ export class SystemLog {
       if (isFinal) this.#failed.add(name);
       this.#report({ type: 'crash', actor: name, message: error.message });
       this.#warnOfException(actor, name === actor ? `${actor}: ${message}` : message, error.stack);
+    } else if (event === UNHANDLED_REJECTION_EVENT) {
+      this.#warnOfException(actor, `${actor}: ${message}`, (fields['error'] as Failure).stack);
     } else {
       const isProblem = level === 'warn' || level === 'error';
       this.#output[isProblem ? 'warn' : 'detail'](actor === '' ? message : `${actor}: ${message}`);

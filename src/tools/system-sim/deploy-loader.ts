@@ -4,11 +4,7 @@ import { nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
 import { UNCLAIMED } from '../../services/system/deploys/migration.js';
-import {
-  incompatibleError,
-  missingFieldsWarning,
-  StateLoader,
-} from '../../services/system/deploys/state-loader.js';
+import { incompatibleError, StateLoader } from '../../services/system/deploys/state-loader.js';
 import { loadMembers, type StoredMembers } from '../../services/system/families/stored-members.js';
 import { readRecord } from '../../services/system/storage/records.js';
 import { EPOCH_MS, type WithGlobals } from './clock.js';
@@ -73,11 +69,7 @@ export class DeployLoader {
     const run = this.#run;
     const unixMs = (): number => EPOCH_MS + run.sim.now / 1000;
     const loader = new StateLoader(spec, { isDeploy: true, unixMs });
-    const result = run.watched(`migrate of '${name}'`, () => this.#withGlobals(() => load(loader)));
-    for (const field of loader.missingFields.keys()) {
-      run.coverage.note('deployWarning', missingFieldsWarning(name, [field]));
-    }
-    return result;
+    return run.watched(`migrate of '${name}'`, () => this.#withGlobals(() => load(loader)));
   }
 
   /** After a crash, some records may already be those of the new module. */

@@ -12,6 +12,7 @@ import {
   threadNames,
 } from '../../services/system/messaging/addresses.js';
 import { RESTORED, type Route, routeOf } from '../../services/system/messaging/messages.js';
+import { keepsDeadlines } from '../../services/system/storage/records.js';
 import type { LaneOf } from '../sim/wire.js';
 
 /** The messages of a link to or from a family are spread over this many lanes. */
@@ -50,7 +51,8 @@ export const laneOf: LaneOf = (_from, _to, _kind, payload) => {
 };
 
 /** Whether the restart event or an overdue timer may change or remove the stored state. */
-export function hasRestartSteps({ machine, keepDeadlines, expireAfterMs }: SystemFamily): boolean {
-  if (keepDeadlines || expireAfterMs !== undefined) return true;
+export function hasRestartSteps(spec: SystemFamily, timerCount: number): boolean {
+  const { machine, expireAfterMs } = spec;
+  if ((keepsDeadlines(spec) && timerCount > 0) || expireAfterMs !== undefined) return true;
   return [...nodesOf(machine).values()].some((it) => it.transitions.has(RESTORED));
 }

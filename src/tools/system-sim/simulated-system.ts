@@ -14,7 +14,7 @@ import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import type { SystemNames } from '../../services/system/messaging/addresses.js';
 import { decodeMemberRecord } from '../../services/system/storage/member-log.js';
-import { decodeRecord } from '../../services/system/storage/records.js';
+import { decodeRecord, readRecord } from '../../services/system/storage/records.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
 import { Application } from './application.js';
@@ -151,16 +151,25 @@ export class SimulatedSystem {
   }
 
   #loadActor(name: Address, spec: SystemActor, record: Uint8Array): Uint8Array {
-    return this.#deploy?.pending.has(name) ? this.#deploy.actor(name, spec, record) : record;
+    const loaded = this.#deploy?.pending.has(name)
+      ? this.#deploy.actor(name, spec, record)
+      : record;
+    if (hasRestartSteps(spec, readRecord(loaded).timers.length)) this.#recovering.add(name);
+    return loaded;
   }
 
   #loadMembers(name: Address, spec: SystemActor, records: Iterable<Uint8Array>): StoredMembers {
     const unixMs = (): number => EPOCH_MS + this.#sim.now / 1000;
     const members = this.#deploy?.pending.has(name)
       ? this.#deploy.members(name, spec, records)
-      : loadMembers(name, new StateLoader(spec, { isDeploy: false, unixMs }), records);
+      : loadMembers(
+          name,
+          new StateLoader(spec, { isDeploy: false, isSameCode: true, unixMs }),
+          records,
+        );
     for (const [member, loaded] of members.states) {
-      if (hasRestartSteps(spec)) this.#recovering.add(member);
+      const timerCount = 'state' in loaded ? loaded.state.timers.length : 0;
+      if (hasRestartSteps(spec, timerCount)) this.#recovering.add(member);
       if (!this.#hasStarted && 'state' in loaded) this.checks.show(member, loaded.state.snapshot);
     }
     return members;
@@ -186,7 +195,7 @@ export class SimulatedSystem {
     const run = this.#run;
     const withGlobals = run.globalsOf(context.name, context.stream('machine'));
     const stubRandom = context.stream('stubs');
-    this.#noteRestart(spec, context);
+    if (context.incarnation > 1 && !spec.persist) this.checks.forgetMembers(context.name);
     let memberCount = 0;
     return {
       ...rejectionReporter(run.tools, `seed ${sim.kernel.seed}`),
@@ -253,11 +262,5 @@ export class SimulatedSystem {
   #noteRemoval(member: Address): void {
     this.checks.forgetMember(member);
     this.#check();
-  }
-
-  #noteRestart(spec: SystemActor, { name, incarnation }: SimPortContext): void {
-    if (incarnation === 1) return;
-    if (!spec.persist) this.checks.forgetMembers(name);
-    else if (!this.#names.families.has(name) && hasRestartSteps(spec)) this.#recovering.add(name);
   }
 }

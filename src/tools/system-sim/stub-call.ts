@@ -4,8 +4,7 @@ import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { CallbackTools, SystemDefinition, SystemStub } from '../../services/system/define.js';
-import type { Outcome } from '../../services/system/host.js';
-import type { Invoke } from '../../services/system/storage/records.js';
+import type { Invoke, Outcome } from '../../services/system/storage/records.js';
 
 /** The parts of a run that a stub can use. `memory` is read only if the stub reads it. */
 export interface StubWorld {

@@ -64,7 +64,7 @@ export class TestActor {
     const hostOf = (context: PortContext): PartitionHost => this.#hostOf(context);
     const load = (records: Iterable<Uint8Array>): StoredMembers => {
       // The code never changes here, so no timer needs the time.
-      const loader = new StateLoader(spec, { isDeploy: false, unixMs: () => 0 });
+      const loader = new StateLoader(spec, { isDeploy: false, isSameCode: true, unixMs: () => 0 });
       const members = loadMembers(input.name, loader, records);
       for (const member of members.states.keys()) monitor.recovering.add(member);
       return members;

@@ -52,7 +52,7 @@ test('application: each acknowledged request reaches the end once, through bad o
         () => undefined,
         (error: { code: string }) => error.code,
       );
-      if (code !== 'CLOSED') t.equal(code, failsIn === 'shop' ? 'TIMEOUT' : undefined);
+      if (code !== 'CLOSED') t.equal(code, failsIn === 'shop' ? 'STEP_FAILED' : undefined);
       if (code === undefined && failsIn === '') expected[caller]?.push(id);
       codes.add(code);
       return code !== 'CLOSED';
@@ -131,7 +131,7 @@ test('application: after the supervisor has given up, calls fail at once', async
   const start = starterOf(t, { app: PIPELINE });
   const system = await start('app', { supervision: { restart: 'never' } });
   const { shop, billing } = system.actors;
-  const thrown = { code: 'TIMEOUT', cause: { name: 'SyntaxError' } };
+  const thrown = { code: 'STEP_FAILED', cause: { name: 'SyntaxError' } };
   await t.rejects(shop.send({ type: 'order', failsIn: 'shop' }, FOREVER), thrown);
   await t.rejects(shop.send(go, FOREVER), { code: 'ACTOR_FAILED' });
   await t.rejects(
@@ -185,7 +185,7 @@ test('application: a deadline passes while the process is down', async (t) => {
       initial: 'new',
       states: { new: { on: { go: 'open' } }, open: { after: { 200: 'expired' }, on: { go: 'accepted' } }, accepted: {}, expired: {} },
     });
-    export default defineSystem({ actors: { offer: { machine, persist: true, keepDeadlines: true } } });`,
+    export default defineSystem({ actors: { offer: { machine, persist: true } } });`,
   });
   const first = await start('app');
   await Promise.all([first.actors.offer.send(go, FOREVER), first.close({ drainMs: Infinity })]);

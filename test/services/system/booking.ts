@@ -18,7 +18,7 @@ const booking = createMachine({
   },
 }, { actors: { charge, notify } });
 export default defineSystem({
-  families: { booking: { machine: booking, persist: true, keepDeadlines: true, /* migrate */ } },
+  families: { booking: { machine: booking, persist: true, /* migrate */ } },
   requests: { booking: { keys: ['a', 'b'], events: ['hold', 'wait', 'book', 'pay', 'cancel'] } },
   stubs: { charge: () => 'ok', notify: () => {} },
   invariant: (_, { families }) =>

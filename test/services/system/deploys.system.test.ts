@@ -22,14 +22,14 @@ async function withMembers(t: Test, modules: Record<string, string>): Promise<St
   for (const [key, types] of Object.entries(MEMBERS)) {
     for (const type of types) await system.families.booking.get(key).send({ type }, FOREVER);
   }
-  await system.close();
+  await system.close({ finishPromises: false });
   return start;
 }
 
 /** The state of each member, by key. It closes the system. */
 async function statesIn(system: Started): Promise<Record<string, string>> {
   const members = await system.families.booking.list({ limit: 99, ...FOREVER });
-  await system.close();
+  await system.close({ finishPromises: false });
   return Object.fromEntries(members.map((it: ListedMember) => [it.key, it.state]));
 }
 
@@ -60,22 +60,19 @@ for (const edit of EDITS) {
   });
 }
 
-test('deploys: a new field is reported once, and the remedy fills it in', async (t) => {
+test('deploys: a new field gets its initial value, and a new version binds it', async (t) => {
   const start = await withMembers(t, {
     edited: bookingModule(NEW_FIELD),
-    migrating: bookingModule(NEW_FIELD, 'value, context: { attempts: 0, ...context }', '2'),
+    migrating: bookingModule(NEW_FIELD, 'value, context', '2'),
     back: bookingModule(undefined, 'value, context'),
   });
-  const warned = await start('edited');
-  await statesIn(warned);
-  t.match(warned.logs(), [/'booking' lack 'attempts'.*'version'.*migrate: .*attempts: VALUE/]);
-  t.equal(warned.logs().length, 1);
-  const system = await start('migrating');
+  const system = await start('edited');
   const held = system.families.booking.get('held');
   await held.send({ type: 'pay' }, FOREVER);
   t.same((await held.getSnapshot(FOREVER)).context, { attempts: 1, seats: 1 });
-  await system.close();
+  await system.close({ finishPromises: false });
   t.same(system.logs(), []);
+  await statesIn(await start('migrating'));
   await t.rejects(start('first'), /it has the version '2'/);
   t.same(await statesIn(await start('back')), { ...STORED, held: 'paying' });
 });
@@ -171,7 +168,7 @@ test("checkDeploy: it predicts the guide's deploy, and changes nothing", async (
   const renamed = first.replace(/\bopen\b/g, 'unpaid');
   const added = first.replace('items: []', 'items: [], attempts: 0');
   const second = `import { migrate } from './migrate.js';\n${renamed}`
-    .replace('items: []', 'items: [], attempts: 0')
+    .replaceAll('items', 'lines')
     .replace("initial: 'unpaid',", "initial: 'unpaid', version: '2', entry: () => process.exit(3),")
     .replace('machine: order,', 'machine: order, migrate,');
   const cwd = projectWith(t, {
@@ -210,7 +207,7 @@ test("checkDeploy: it predicts the guide's deploy, and changes nothing", async (
     message: /'open' was removed/,
   };
   t.match(await check('renamed.js'), { broken: 12, examples: { length: 10, 0: refusal } });
-  t.match(await check('added.js'), { broken: 0, warnings: [/'order' lack 'attempts'/] });
+  t.match(await check('added.js'), { upgraded: 12, broken: 0, warnings: [] });
   t.match(await check('volatile.js'), { broken: 1, examples: [{ machine: 'stock', id: 'stock' }] });
   t.same(contents(), before);
   await t.rejects(check('shop.js', dataDir), { code: 'USAGE', message: /found no backup/ });

@@ -54,7 +54,11 @@ test('exceptions: a persistent actor undoes a bad step, and does not restart', a
   host.receive(call(add(1)), call(bad), call(add(2))).sync();
   t.same(typesOf(host.sent), ['handled', 'refused', 'handled']);
   t.match(host.sent[1], {
-    error: { code: 'TIMEOUT', message: /the event 'bad' threw/, cause: { name: 'SyntaxError' } },
+    error: {
+      code: 'STEP_FAILED',
+      message: /the event 'bad' threw/,
+      cause: { name: 'SyntaxError' },
+    },
   });
   const context = { list: [1, 2], settings: { names: [] } };
   t.same(host.snapshot.context, context);
@@ -73,21 +77,36 @@ test('exceptions: a bad step that changes nothing in place leaves the context as
   t.equal(host.turn(bad).snapshot.context, context);
 });
 
-test('exceptions: an actor without persist starts afresh, and keeps its mailbox', async (t) => {
+test('exceptions: without persist, a bad step is undone except for changes in place', async (t) => {
   const host = new TestHost({ machine, input: input() });
-  host.receive(call(add(1)), call(bad), call(add(2)), call(bad), call(add(3)));
-  t.same(typesOf(host.sent), ['handled', 'refused', 'handled', 'refused', 'handled']);
-  t.same(host.snapshot.context, { list: [3], settings: { names: [] } });
-  host.invokes[0]?.settle({ output: 'of the first start' });
-  t.same([host.turn().emitted, host.timers.size, host.invokes.length], [[], 2, 3]);
+  const timers = [...host.timers];
+  host.receive(call(add(1)), call(bad), call(add(2)));
+  t.same(typesOf(host.sent), ['handled', 'refused', 'handled']);
+  t.same([host.snapshot.value, host.snapshot.context.list], ['waiting', [1, 'bad', 2]]);
+  t.same([[...host.timers], host.invokes.length], [timers, 1]);
+  host.invokes[0]?.settle({ output: 1 });
+  t.same(host.turn().emitted, [{ type: 'done' }]);
+});
+
+test('exceptions: an undone step leaves the context, and the ids of timers', async (t) => {
+  const later = x.raise(bad, { id: 'later', delay: 9 });
+  const on = {
+    bad: { actions: [x.assign({ count: 1 }), later, fail] },
+    cancel: { actions: x.cancel('later') },
+  };
+  for (const persist of [false, true]) {
+    const machine = x.createMachine({ context: { count: 0 }, entry: later, on });
+    const host = new TestHost({ machine, persist }).turn(bad, { type: 'cancel' });
+    t.same([host.snapshot.context, host.timers.size], [{ count: 0 }, 0]);
+  }
 });
 
 test('exceptions: which bad messages count toward the limit of restarts', async (t) => {
   const cases = [
     [true, 'other', false, 'survives'],
     [false, 'application', false, 'survives'],
-    [false, 'application@b', false, 'survives'],
-    [false, 'other', false, 'ends'],
+    [false, 'other', false, 'survives'],
+    [false, 'other', true, 'ends'],
     [true, 'application', true, 'ends'],
   ] as const;
   for (const [persist, from, countsEveryException, outcome] of cases) {
@@ -107,8 +126,8 @@ test('exceptions: a timer or an invoke crashes the actor, after its earlier step
   const keep = x.assign(({ event }: any) => ({ output: event.output }));
   const cases = [
     [{ after: { 1: { actions: fail } } }, undefined, /JSON/, false],
-    [{ invoke: { src: promise } }, { error: new Error('rejected') }, /rejected/, false],
-    [{ invoke: { src: promise, onDone: { actions: fail } } }, { output: 1 }, /JSON/, false],
+    [{ invoke: { src: promise } }, { error: new Error('rejected') }, /rejected/, true],
+    [{ invoke: { src: promise, onDone: { actions: fail } } }, { output: 1 }, /JSON/, true],
     [
       { invoke: { src: promise, onDone: { actions: keep } } },
       { output: fail },

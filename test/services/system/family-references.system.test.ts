@@ -16,7 +16,7 @@ const machine = createMachine({
     add: { actions: assign({ total: ({ context }) => context.total + 1 }) },
     break: '.broken',
     finish: '.finished',
-    crash: { actions: () => void Promise.reject(new Error('unhandled')) },
+    crash: { actions: () => void setImmediate(() => JSON.parse('{')) },
     pass: { actions: sendTo(({ event }) => member(event.family, event.key), ({ event }) => ({ type: event.as, caller: senderOf(event) })) },
     answer: { actions: sendTo(({ event }) => peer(event.caller), ({ event }) => ({ type: senderOf(event) })) },
   },
@@ -80,7 +80,7 @@ test('families: the network takes the name of a family', async (t) => {
   t.same(await system.families.order.list(FOREVER), []);
 });
 
-test('families: a member fails alone, but an unhandled rejection restarts the thread', async (t) => {
+test('families: a member fails alone, but an uncaught exception restarts the thread', async (t) => {
   const supervision = { restartsMax: 1, backoffMs: 1 };
   const system = await starterOf(t, { app: ordersWith('open') })('app', {
     supervision,
@@ -170,10 +170,10 @@ test('families: members and callers reach the members of another server', async 
     );
   }
   const bad = shop.remote('order@bank', 'c').send({ type: 'pass' }, FOREVER);
-  await t.rejects(bad, { code: 'TIMEOUT', message: /'pass' threw in 'order#c'/ });
+  await t.rejects(bad, { code: 'STEP_FAILED', message: /'pass' threw in 'order#c'/ });
 });
 
-test('sockets: a listener gets its port back after an exception, a kill and a removal', async (t) => {
+test('sockets: a listener gets its port back after a kill and a removal', async (t) => {
   const start = starterOf(t, {
     app: `
     import { createServer } from 'node:net';
@@ -192,7 +192,6 @@ test('sockets: a listener gets its port back after an exception, a kill and a re
       on: {
         listening: { actions: emit(({ event }) => event) },
         ping: { actions: sendTo('server', { type: 'pong' }) },
-        bad: { actions: () => JSON.parse('{') },
       },
     });
     export default defineSystem({ actors: { other: { machine: createMachine({}), persist: false } }, families: { door: { machine, persist: false } } });`,
@@ -203,7 +202,6 @@ test('sockets: a listener gets its port back after an exception, a kill and a re
   const door = system.families.door.get('a');
   const ends = [
     () => {},
-    () => door.send({ type: 'bad' }, FOREVER).catch(() => {}),
     () => system.restart('door'),
     () => system.families.door.remove('a', FOREVER),
   ];

@@ -173,7 +173,7 @@ test('family: another spelling of an address creates no second member', async (t
 
 test('family: a member whose first step throws does not exist', async (t) => {
   const host = familyOf([], { input: undefined }).receive(add('a', '1')).sync();
-  t.match(host.sent, [{ error: { code: 'TIMEOUT', cause: { name: 'TypeError' } } }]);
+  t.match(host.sent, [{ error: { code: 'STEP_FAILED', cause: { name: 'TypeError' } } }]);
   t.same([list(host), host.records], [[], []]);
 });
 

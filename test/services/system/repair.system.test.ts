@@ -11,7 +11,8 @@ import { enqueueActions } from 'xstate';
 const charge = fromPromise(async ({ input }) => {
   appendFileSync(input.folder + '/' + input.key, 'x');
   if (input.key === 'slow') await new Promise(() => {});
-  return existsSync(input.folder + '/repaired') ? { body: { id: 7 } } : {};
+  if (!existsSync(input.folder + '/repaired')) throw new TypeError('fetch failed');
+  return { body: { id: 7 } };
 });
 const order = createMachine({
   id: 'order',
@@ -42,16 +43,15 @@ const flood = createMachine({ on: { go: { actions: enqueueActions(({ event, enqu
 export default defineSystem({
   actors: { single: { machine: order, persist: true }, plain: { machine: order, persist: false }, flood: { machine: flood, persist: false } },
   families: {
-    order: { machine: order, persist: true },
-    kept: { machine: order, persist: true, keepDeadlines: true },
+    order: { machine: order, persist: true, keepDeadlines: false },
+    kept: { machine: order, persist: true },
     cart: { machine: order, persist: false, membersMax: 1 },
   },
 });`;
-const QUICK = { supervision: { backoffMs: 1 } };
 
 test('a failed member can be read and retried, and the others are not repeated', async (t) => {
   const folder = t.testdir();
-  const system = await starterOf(t, { shop: SHOP })('shop', QUICK);
+  const system = await starterOf(t, { shop: SHOP })('shop');
   const orders = system.families.order;
   const order = orders.get('A');
   for (const key of ['slow', 'A']) await orders.get(key).send({ type: 'pay', folder }, FOREVER);
@@ -65,15 +65,16 @@ test('a failed member can be read and retried, and the others are not repeated',
     [status, isRunning, snapshot.value, snapshot.context.cents],
     ['failed', false, 'paying', 4200],
   );
-  t.match(error, { name: 'TypeError', message: /reading 'id'/ });
-  t.same(invokes, [{ id: 'payment', src: 'charge', input: { key: 'A', folder } }]);
+  t.match(error, { name: 'TypeError', message: /fetch failed/ });
+  t.has(invokes, [{ id: 'payment', src: 'charge', input: { key: 'A', folder } }]);
+  t.equal(invokes[0].outcome.error.message, 'fetch failed');
   t.has(timers, [{ delayMs: 700_000, remainingMs: 700_000, dueAt: undefined }]);
   const keys = async (options: object) =>
     (await orders.list({ ...options, ...FOREVER })).map((it: any) => it.key);
   t.same(await keys({ state: 'paying' }), ['slow']);
   t.same(await keys({ state: 'paying', status: 'failed' }), ['A']);
-  t.same(await orders.count(FOREVER), { total: 2, failed: 1, states: { paying: 1 } });
-  t.has(system.health().families.order, { status: 'running', exceptions: 6 });
+  t.has(await orders.count(FOREVER), { total: 2, failed: 1, states: { paying: 1, open: 0 } });
+  t.has(system.health().families.order, { status: 'running', exceptions: 1 });
 
   writeFileSync(join(folder, 'repaired'), '');
   t.equal((await order.retry(FOREVER)).value, 'paying');
@@ -101,10 +102,10 @@ test('a failed member can be read and retried, and the others are not repeated',
   });
   t.has(system.health(), {
     isRunning: false,
-    actors: { single: { status: 'failed', exceptions: 6 } },
+    actors: { single: { status: 'failed', exceptions: 1 } },
   });
-  t.match(JSON.stringify(system.health().actors.single.lastError), /reading 'id'/);
-  t.match(JSON.stringify((await single.inspect(FOREVER)).error), /reading 'id'/);
+  t.match(JSON.stringify(system.health().actors.single.lastError), /fetch failed/);
+  t.match(JSON.stringify((await single.inspect(FOREVER)).error), /fetch failed/);
 });
 
 test('list filters and pages, count adds up, and timers have due times', async (t) => {
@@ -146,9 +147,16 @@ test('list filters and pages, count adds up, and timers have due times', async (
   t.same(counts, {
     total: 62,
     failed: 0,
-    states: { open: 21, shipping: 21, 'shipping.packed': 21, expired: 20 },
+    states: {
+      open: 21,
+      paying: 0,
+      shipping: 21,
+      'shipping.packed': 21,
+      'shipping.sent': 0,
+      paid: 0,
+      expired: 20,
+    },
   });
-  t.equal(counts.states['shipping.sent'], 0);
 
   for (const ref of [
     orders.get('new'),

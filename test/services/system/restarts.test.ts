@@ -10,7 +10,8 @@ const promise = x.fromPromise(async () => {});
 const RESTORED = 'conclave.restored';
 const go = { type: 'go' };
 const specOf = (config: object, keepDeadlines = true) => {
-  return { machine: x.createMachine(config), persist: true, keepDeadlines };
+  const spec = { machine: x.createMachine(config), persist: true };
+  return keepDeadlines ? spec : { ...spec, keepDeadlines };
 };
 
 test('restarts: the event, overdue timers, invokes and messages come in that order', async (t) => {
@@ -73,7 +74,7 @@ test('restarts: no wildcard receives the event, or keeps it from its handler', a
   }
 });
 
-test('restarts: a timer keeps its due time only while the option is on', async (t) => {
+test('restarts: a timer keeps its due time, unless keepDeadlines is false', async (t) => {
   const config = { after: { 1000: {} } };
   const histories = [
     // Each start has the option, the clock, and the time that the timer then has left.
@@ -108,18 +109,17 @@ test('restarts: a timer keeps its due time only while the option is on', async (
   }
 });
 
-test('restarts: a timer whose step throws starts again, so a message can repair it', async (t) => {
-  const check = ({ context }: any) => context.list.push(1) && (context.isFixed || JSON.parse('{'));
-  const spec = specOf({
-    context: { list: [] },
-    after: { 1000: { actions: check } },
-    on: { go: { actions: x.assign({ isFixed: true }) } },
-  });
-  const crashing = new TestHost(spec, new TestHost(spec).records, { startMs: 2000 });
-  t.throws(() => crashing.settle(), SyntaxError);
-  const host = new TestHost(spec, crashing.records, { startMs: 2000 }).settle().turn(go);
-  host.now = 1_000_000;
-  t.same(host.turn().snapshot.context, { list: [1], isFixed: true });
+test('restarts: a timer keeps its due time until its step succeeds', async (t) => {
+  const billing = (actions: unknown) => specOf({ after: { 1000: { actions } } });
+  const broken = billing(() => JSON.parse('{'));
+  let { records } = new TestHost(broken);
+  for (const startMs of [2000, 2001]) {
+    const host = new TestHost(broken, records, { startMs });
+    t.throws(() => host.settle(), SyntaxError);
+    records = host.records;
+  }
+  const fixed = new TestHost(billing(x.emit(go)), records, { startMs: 2002 }).settle();
+  t.same([fixed.emitted, fixed.timers.size], [[go], 0]);
 });
 
 test('restarts: a closing actor keeps its timers and invokes for the next start', async (t) => {

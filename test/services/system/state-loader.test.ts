@@ -3,7 +3,6 @@ import { runInThisContext } from 'node:vm';
 import { test } from 'tap';
 import { assign, createMachine, fromPromise, raise } from 'xstate';
 import { StateLoader } from '../../../src/services/system/deploys/state-loader.js';
-import { keyOf } from '../../../src/services/system/messaging/peers.js';
 import { TestHost } from './test-host.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the machines and their stored states have no types.
@@ -14,7 +13,7 @@ const delays = { soon: ({ context }: Any) => context.ms };
 
 function specOf(config: object, more: object = {}) {
   const machine = createMachine({ id: 'm', context: { ms: 70 }, ...config }, { actors, delays });
-  return { machine, persist: true, keepDeadlines: true, ...more };
+  return { machine, persist: true, ...more };
 }
 
 /** A machine with the single state `a`. */
@@ -37,7 +36,7 @@ function recordOf(spec: Any, { fired = [] as number[], events = [] as string[] }
 /** Loads the record at the time 50 ms. */
 function load(spec: Any, record: Uint8Array, isDeploy = true) {
   const loader = new StateLoader(spec, { isDeploy, unixMs: () => 50 });
-  return { ...(loader.load('f#k', record) as Any), missing: [...loader.missingFields.keys()] };
+  return loader.load('f#k', record) as Any;
 }
 
 function dueTimes(loaded: Any): Record<string, number> {
@@ -90,7 +89,7 @@ test('timer edits: a pending named delay and a delayed raise keep their values',
   t.strictSame(dueTimes(load(edited, record)), { soon: 70, raised: 500, 5: 55 });
 });
 
-test('timer edits: without keepDeadlines, a new timer has no due time', async (t) => {
+test('timer edits: with keepDeadlines: false, a new timer has no due time', async (t) => {
   const spec = (key: number) => specOf(only(after(key)), { keepDeadlines: false });
   t.strictSame(dueTimes(load(spec(150), recordOf(spec(100)))), { 150: undefined });
 });
@@ -99,9 +98,12 @@ test('timer edits: another state id, or a delay without a value, is refused', as
   const record = recordOf(specOf(only(after(10)), {}), { fired: [10] });
   t.match(load(specOf(only({ id: 'x', ...after(10) })), record).problem, /after 10 in x/);
   const lacking = recordOf(specOf(only({}, { context: {} })));
-  t.match(load(specOf(only(after('soon'))), lacking).problem, /a new timer cannot start/);
+  t.match(load(specOf(only(after('soon'), { context: {} })), lacking).problem, /cannot start/);
+  t.strictSame(dueTimes(load(specOf(only(after('soon'))), lacking)), { soon: 120 }, 'a new field');
   const migrate = ({ value }: Any) => ({ value, context: { ms: 1 } });
-  t.strictSame(dueTimes(load(specOf(only(after('soon')), { migrate }), lacking)), { soon: 51 });
+  t.strictSame(dueTimes(load(specOf(only(after('soon'), { context: {} }), { migrate }), lacking)), {
+    soon: 51,
+  });
 });
 
 test('a state that is no longer parallel needs migrate', async (t) => {
@@ -118,7 +120,7 @@ test('a state that is no longer parallel needs migrate', async (t) => {
   t.same(value, { a: { p: 'x', q: 'x' } }, 'unchanged code loads the states that XState entered');
 });
 
-test('migrate: it gets the stored state, runs no action, and starts new timers afresh', async (t) => {
+test('migrate: it gets the stored state, and runs no action', async (t) => {
   const invoke = { id: 'p', src: 'pay', input: 5 };
   const record = recordOf(specOf(only(after(100), { ...after(900), invoke, version: '1' })));
   const calls: unknown[] = [];
@@ -133,7 +135,7 @@ test('migrate: it gets the stored state, runs no action, and starts new timers a
     { id: 'k', path: [], version: '1', value: 'a', context, problem, inputs: { p: 5 } },
   ]);
   t.match(loaded.state, { snapshot: { value: { b: 'c' }, context: { ms: 2 } }, invokes: [invoke] });
-  t.strictSame(dueTimes(loaded), { 900: 900, 100: 150 });
+  t.strictSame(dueTimes(loaded), { 900: 900, 100: 100 });
   t.equal(load(edited, loaded.record).record, undefined);
   t.equal(calls.length, 1, 'it does not run on its own result');
   t.match(load(edited, record, false).remedy, /A restart does not migrate/);
@@ -290,17 +292,23 @@ test('versions: a state keeps its version until a migration, which binds it', as
   }
 });
 
-test('new fields: only the top-level fields of a computable context are compared', async (t) => {
-  const record = recordOf(specOf(only({}, { context: { old: {} } })));
-  const missing = (context: Any) =>
-    load(specOf(only({ entry: t.fail }, { context })), record).missing;
-  t.same(missing({ old: { inner: 1 }, added: 0, unset: undefined }), ['added']);
-  t.same(
-    missing(({ self }: Any) => ({ id: keyOf(self) })),
-    ['id'],
-  );
-  t.same(
-    missing(({ input }: Any) => ({ added: input.absent })),
-    [],
-  );
+test('migrate: the only entered state with its key takes the timer of a removed state', async (t) => {
+  const dueAfter = (old: object, config: object, value: unknown) => {
+    const migrate = ({ context }: Any) => ({ value, context: { ...context, ms: 7 } });
+    const { state } = load(specOf({ ...config, version: '2' }, { migrate }), recordOf(specOf(old)));
+    return state.timers.map((it: Any) => `${it.id.slice('xstate.after.'.length)} ${it.dueMs}`);
+  };
+  const old = only(after(100, 'soon'));
+  const named = (b: object, others = {}) => ({ initial: 'b', states: { b, ...others } });
+  const regions = { type: 'parallel', states: { p: after(100), q: after(100) } };
+  t.same(dueAfter(old, named(after(100, 'soon', 200)), 'b'), [
+    '100.m.b 100',
+    '200.m.b 250',
+    'soon.m.b 70',
+  ]);
+  t.same(dueAfter(old, named(after(100), { a: {} }), 'b'), ['100.m.b 150'], 'its state exists');
+  t.same(dueAfter(old, named(regions), 'b'), ['100.m.b.p 150', '100.m.b.q 150'], 'two states');
+  t.same(dueAfter(old, { ...named(after(100)), ...after(100) }, 'b'), ['100.m 150', '100.m.b 100']);
+  const withId = (id: string) => only({ id, ...after(100) });
+  t.same(dueAfter(withId('x'), withId('y'), 'a'), ['100.y 100']);
 });

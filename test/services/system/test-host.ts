@@ -10,12 +10,12 @@ import { loadMembers } from '../../../src/services/system/families/stored-member
 import type {
   InvokeListener,
   MemberQueries,
-  Outcome,
   PartitionHost,
 } from '../../../src/services/system/host.js';
 import { machineBinding } from '../../../src/services/system/machine-actor.js';
 import { threadNames } from '../../../src/services/system/messaging/addresses.js';
 import { decodeMessage, encodeMessage } from '../../../src/services/system/messaging/messages.js';
+import type { Outcome } from '../../../src/services/system/storage/records.js';
 
 export function message(event: AnyEventObject, more: Partial<Envelope> = {}): Input {
   const payload = more.payload ?? encodeMessage('event', event);

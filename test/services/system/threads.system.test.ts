@@ -92,7 +92,7 @@ test('startSystem: callers learn of a crash, and of the end of the restarts', as
     stored.waitFor(() => false),
     { code: 'ACTOR_FAILED' },
   );
-  await t.rejects(stored.send({ type: 'throw' }), { code: 'TIMEOUT' });
+  await t.rejects(stored.send({ type: 'throw' }), { code: 'STEP_FAILED' });
   await waiting;
 });
 

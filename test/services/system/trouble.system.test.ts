@@ -110,7 +110,7 @@ export default defineSystem({ actors: { stock: { machine: stock, persist: false 
 
   system.actorSystem.pause('stock');
   const calls = send(MAILBOX_INPUTS_MAX + 1);
-  t.equal(await calls.at(-1), 'TIMEOUT full');
+  t.equal(await calls.at(-1), 'LIMIT full');
   await until(() => system.logs().some((it: string) => it.includes('the mailbox is full')));
   await system.kill('stock');
   await Promise.all(keys.map((key) => orders.get(`next ${key}`).send(go, FOREVER)));
@@ -119,7 +119,7 @@ export default defineSystem({ actors: { stock: { machine: stock, persist: false 
   t.match(await calls[0], / unanswered$/);
 });
 
-test('trouble: with finishPromises, close handles a result and starts no persistent invoke', async (t) => {
+test('trouble: close handles a result and starts no persistent invoke', async (t) => {
   const requests: string[] = [];
   let answer = () => {};
   const server = createServer((request, response) => {
@@ -146,7 +146,7 @@ export default defineSystem({ families: { order: { machine, persist: true } } })
   const receipt = first.families.order.get('A').ask(go, FOREVER);
   await until(() => requests.length === 1);
   await t.rejects(first.close({ finishPromises: 'yes' }), { code: 'USAGE' });
-  const closed = first.close({ drainMs: Infinity, finishPromises: true });
+  const closed = first.close({ drainMs: Infinity });
   t.equal(await outcomeOf(first.families.order.get('B').send(go)), 'CLOSED unanswered');
   answer();
   await closed;
@@ -154,7 +154,7 @@ export default defineSystem({ families: { order: { machine, persist: true } } })
 
   const second = await start('app');
   await until(() => requests.length === 2);
-  await second.close({ drainMs: 20, finishPromises: true });
+  await second.close({ drainMs: 20 });
   t.match([requests, second.logs()], [['/charge', '/ship'], [/stops these busy actors/]]);
 });
 
@@ -181,7 +181,7 @@ test("trouble: the guide's handler chooses its status from the reason", async (t
   const strictly = { strict: true, ...FOREVER };
   t.equal(await outcomeOf(orders.get('A').ask({ type: 'pay' }, strictly)), 'FINISHED ignored');
   t.equal(await outcomeOf(orders.get('B').ask(go, strictly)), 'EVENT_IGNORED ignored');
-  t.equal(await outcomeOf(orders.get('B').send({ type: 'add' }, strictly)), 'TIMEOUT threw');
+  t.equal(await outcomeOf(orders.get('B').send({ type: 'add' }, strictly)), 'STEP_FAILED threw');
   t.equal(await outcomeOf(orders.get('B').send(go, { strict: 1 })), 'USAGE undefined');
   await system.kill('order');
   t.match(await outcomeOf(orders.get('A').send(go, { timeoutMs: 1 })), 'TIMEOUT unanswered');

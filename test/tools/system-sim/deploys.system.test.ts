@@ -55,15 +55,38 @@ test('sim --from: the edits that start anyway pass, and it lists the stored stat
   t.same(deploys.from.toSorted(), states.map((it) => `${it} (booking)`).toSorted());
 });
 
-test('sim --from: it finds the NaN of a new field, in a story that replays', async (t) => {
-  const run = deployOf(t, bookingModule(), bookingModule(NEW_FIELD));
-  const { code, stdout, stderr } = await run();
+test('sim --from: it finds the NaN of a new field without a value, and replays it', async (t) => {
+  const fixed = bookingModule(NEW_FIELD);
+  const run = deployOf(t, bookingModule(), fixed.replace(', attempts: 0', ''));
+  const { code, stdout } = await run();
   const story = /\n\n(.*the new module is deployed.*attempts.*NaN.*)\n\nReplay/s.exec(stdout)?.[1];
-  t.match([code, story, stderr], [1, String, /lack 'attempts'/]);
+  t.match([code, story], [1, String]);
   const replay = `${/^Replay: .* --from .*? (--seed .*)/m.exec(stdout)?.[1]}`.split(' ');
   t.match(await run(...replay), { code: 1, stdout: story });
-  const remedy = bookingModule(NEW_FIELD, 'value, context: { attempts: 0, ...context }', '2');
-  t.same(await search(t, bookingModule(), remedy).then((it) => [it.code, it.warnings]), [0, []]);
+  t.same(await search(t, bookingModule(), fixed).then((it) => [it.code, it.warnings]), [0, []]);
+});
+
+const paying = (read: string) => `
+const onDone = { target: 'paid', actions: assign({ id: ({ event }) => ${read} }) };
+const machine = createMachine({ id: 'order', initial: 'paying', states: {
+  paying: { invoke: { id: 'charge', src: fromPromise(async () => {}), onDone } }, paid: {},
+} });
+export default defineSystem({
+  actors: { order: { machine, persist: true } },
+  stubs: { charge: ({ memory }) => ({ id: (memory.charges = (memory.charges ?? 0) + 1) }) },
+  faults: { crash: false },
+  sometimes: { 'the first charge counts': ({ order }) => order.context.id === 1 },
+  eventually: ({ order }) => order.matches('paid'),
+});`;
+
+test('sim --from: the fixed module continues with the outcome whose step threw', async (t) => {
+  const result = await search(t, paying('event.output.body.id'), paying('event.output.id'));
+  t.same([result.code, result.warnings], [0, []]);
+  const dropped = paying('0').replace("id: 'charge'", "id: 'pay'").replace('{ charge:', '{ pay:');
+  const migrate = 'migrate: ({ value, context }) => ({ value, context, inputs: { pay: null } })';
+  const migrating = dropped.replace('persist: true', `persist: true, ${migrate}`);
+  const { failure } = await search(t, paying('event.output.body.id'), migrating);
+  t.match(failure, { invariant: 'deploy', detail: /'charge' has an outcome/ });
 });
 
 /** The sender sends ten numbers, each under the field name of its version. */

@@ -12,7 +12,7 @@ interface Mistake {
 export const MISTAKES: Record<string, Record<string, Mistake>> = {
   'examples/two-phase-commit.ts': {
     'the coordinator does not store its decision': {
-      edit: ["['a', 'b'] }, persist: true", "['a', 'b'] }"],
+      edit: ['persist: true,\n      keepDeadlines', 'keepDeadlines'],
       step: /coordinator restarts as voting/,
     },
     'a prepared participant aborts on a timeout': {

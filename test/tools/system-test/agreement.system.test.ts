@@ -91,9 +91,9 @@ agree('rejected calls', async (t, { actors, families, rejects, within, kill }) =
   const order = families.order.get('a');
   await rejects(order.send(tea, { ...FOREVER, create: false }), 'NOT_FOUND absent');
   await rejects(order.send({ type: 'x' }, { ...FOREVER, strict: true }), 'EVENT_IGNORED ignored');
-  await rejects(order.send({ type: 'add' }, FOREVER), 'TIMEOUT threw');
-  await rejects(actors.stock.send({ type: 'throw' }, FOREVER), 'TIMEOUT threw');
-  await rejects(actors.line.send({ type: 'throw' }, FOREVER), 'TIMEOUT threw');
+  await rejects(order.send({ type: 'add' }, FOREVER), 'STEP_FAILED threw');
+  await rejects(actors.stock.send({ type: 'throw' }, FOREVER), 'STEP_FAILED threw');
+  await rejects(actors.line.send({ type: 'throw' }, FOREVER), 'STEP_FAILED threw');
   await rejects(order.send({ type: 'add', name: () => {} }), 'USAGE');
   await rejects(order.send(tea, { timeoutMs: -1 }), 'USAGE');
   await rejects(order.send(tea, { signal: AbortSignal.abort() }), 'INTERRUPTED unanswered');
@@ -141,9 +141,12 @@ agree(
     }
     t.same(await families.order.list(FOREVER), [{ key: 'a', status: 'failed' }]);
     t.match(health().actors.stock, { status: 'failed', exceptions: 3 });
-    await restart('stock');
-    t.equal((await stock.inspect(FOREVER)).snapshot?.value, 'broken');
-    t.equal((await order.retry(FOREVER)).value, 'broken');
+    // The timer is still overdue. `testSystem` reports its next exception to the pending call.
+    await restart('stock').catch((error) => t.equal(error.code, 'APP'));
+    const failedAgain = stock.waitFor(() => false);
+    await rejects(within(1000, failedAgain), 'ACTOR_FAILED');
+    t.match(health().actors.stock, { status: 'failed', exceptions: 6 });
+    await rejects(order.retry(FOREVER), 'ACTOR_FAILED');
   },
   { throws: true, supervision: { restartsMax: 2, backoffMs: 1 } },
 );
@@ -185,7 +188,7 @@ agree('a finished member expires', async (t, { families: { ticket }, within }) =
 agree('health', async (t, { actors: { stock }, health, kill, restart, rejects, within }) => {
   const healthy = { status: 'running', waiting: 0, dropped: 0, exceptions: 0 };
   t.match(health(), { isRunning: true, actors: { stock: healthy }, families: { order: healthy } });
-  await rejects(stock.send({ type: 'throw' }, FOREVER), 'TIMEOUT threw');
+  await rejects(stock.send({ type: 'throw' }, FOREVER), 'STEP_FAILED threw');
   // The thread reports the exception and its counts through other channels than the answer.
   await until(async () => health().actors.stock.lastError?.message === 'broken');
   await stock.inspect(FOREVER);

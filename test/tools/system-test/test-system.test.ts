@@ -219,7 +219,7 @@ test('testSystem: each exception that no caller receives fails the test', async 
   };
   for (const [text, cause] of Object.entries(causes)) {
     const system = single(machine);
-    await t.rejects(system.a.send({ type: 'throw' }), { code: 'TIMEOUT' });
+    await t.rejects(system.a.send({ type: 'throw' }), { code: 'STEP_FAILED' });
     const error = await cause(system).catch((it) => it);
     t.match(error, { code: 'APP', cause: { message: 'broken' } });
     t.ok(String(error).includes(text), String(error));

@@ -13,6 +13,11 @@ import type {
 import { idOf } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import {
+  hasExclusiveStates,
+  mayOverlap,
+  withoutOverlaps,
+} from '../../../runtime/xstate/exclusive-states.js';
+import {
   childrenOf,
   isRunning,
   kindOf,
@@ -43,6 +48,7 @@ import {
 } from './deferred.js';
 import { delaysOf } from './delays.js';
 import { confirmOrigin } from './origins.js';
+import { shapeOf, stampOf } from './shape.js';
 import { adaptDelays, type StoredDelays } from './stored-delays.js';
 import { timedMigrate } from './timed-migrate.js';
 import { microsOf, type Timer } from './timers.js';
@@ -82,9 +88,10 @@ export class Upgrade {
   restore(
     actor: Actor,
     machine: AnyStateMachine,
-    stored: MachineState,
+    found: MachineState,
   ): AnyMachineSnapshot | undefined {
     const { key, definition } = this.#tree.options;
+    const stored = this.#withPossibleHistories(machine, found);
     const { value, context, version } = stored;
     const snapshot = snapshotOf(machine, stored);
     actor.machineVersion = version;
@@ -162,6 +169,21 @@ export class Upgrade {
     }
   }
 
+  /** Forgets each history whose states can no longer be active together. */
+  #withPossibleHistories(machine: AnyStateMachine, stored: MachineState): MachineState {
+    if (stored.history.length === 0) return stored;
+    const history = withoutOverlaps(stored.history, machine);
+    if (history.length === stored.history.length || this.#isOwnOverlap(machine)) return stored;
+    return { ...stored, history };
+  }
+
+  /** Whether XState, and not an edit, may have put exclusive states into the record. */
+  #isOwnOverlap(machine: AnyStateMachine): boolean {
+    const { id, earlierId } = shapeOf(this.#tree.options.definition);
+    const stamps = [undefined, stampOf(id), stampOf(earlierId)];
+    return stamps.includes(this.#stamp) && mayOverlap(machine);
+  }
+
   /** Versions are compared only for `migrate`, but a rollback must not misread a context. */
   #refuseRolledBackVersion(actor: Actor, machine: AnyStateMachine, stored: MachineState): void {
     const { definition, rolledBack } = this.#tree.options;
@@ -209,6 +231,10 @@ export class Upgrade {
     if (snapshot === undefined) return 'the machine no longer has this state';
     if (!isRunning(actor)) return undefined;
     if (snapshot.status === 'done') return 'this state is now final';
+    const hasOverlap = hasExclusiveStates(snapshot.machine.root, stored.value);
+    if (hasOverlap && !this.#isOwnOverlap(snapshot.machine)) {
+      return 'these states can no longer be active together';
+    }
     const forgotten = stored.history.find(([id]) => !(id in snapshot.historyValue));
     if (forgotten !== undefined && nodesOf(snapshot.machine).has(forgotten[0])) {
       return `the history state '${forgotten[0]}' refers to a state that no longer exists`;

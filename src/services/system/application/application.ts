@@ -12,7 +12,8 @@ import type { Placement } from './placement.js';
 import { References } from './references.js';
 import type { SnapshotReader } from './snapshot-reader.js';
 
-const DEFAULT_DRAIN_MS = 2_000;
+/** Without `drainMs`, `close` waits this long, and again if it has waited for a promise. */
+const DEFAULT_DRAIN = { ms: 2_000, timesMax: 5 };
 
 /** Runs the named actors and the partitions, and routes their messages. */
 export type SystemHost = Pick<ActorSystem, 'endpoint' | 'kill' | 'restart' | 'drain' | 'close'>;
@@ -89,13 +90,14 @@ export function reportExit(
 }
 
 /** A program may pass `close` as a callback, which then gets other arguments. */
-function checkedClose(options: CloseOptions | undefined): Required<CloseOptions> {
+function checkedClose(options: CloseOptions | undefined): CloseOptions {
   if (options?.constructor === Object) {
     warnOfUnknownOptions('close', options, { drainMs: 0, finishPromises: 0 });
   }
-  const drainMs = options?.drainMs ?? DEFAULT_DRAIN_MS;
-  const finishPromises = options?.finishPromises ?? false;
+  const drainMs = options?.drainMs;
+  const finishPromises = options?.finishPromises ?? true;
   if (typeof finishPromises !== 'boolean') throw usage('finishPromises must be true or false');
+  if (drainMs === undefined || drainMs === null) return { finishPromises };
   if (typeof drainMs === 'number' && drainMs >= 0) return { drainMs, finishPromises };
   throw usage(`drainMs must be a number of milliseconds, not ${String(drainMs)}`);
 }
@@ -103,7 +105,7 @@ function checkedClose(options: CloseOptions | undefined): Required<CloseOptions>
 async function stop(
   opened: HostedSystem,
   references: References,
-  { drainMs, finishPromises }: Required<CloseOptions>,
+  { drainMs, finishPromises }: CloseOptions,
 ): Promise<void> {
   const { system, placements, counters } = opened;
   const closed = new ConclaveError('CLOSED', 'the system is closed');
@@ -111,7 +113,13 @@ async function stop(
   Atomics.store(counters, SYSTEM_COUNTERS.finishesPromises, Number(finishPromises));
   Atomics.store(counters, SYSTEM_COUNTERS.closing, 1);
   const backupsEnded = opened.backups?.close();
-  if (drainMs > 0) await system.drain(drainMs);
+  let times = 1;
+  const waitsAgain = (): boolean => {
+    const hasWaited = Atomics.exchange(counters, SYSTEM_COUNTERS.waitsForPromise, 0) === 1;
+    return hasWaited && ++times <= DEFAULT_DRAIN.timesMax;
+  };
+  if (drainMs === undefined) await system.drain(DEFAULT_DRAIN.ms, waitsAgain);
+  else if (drainMs > 0) await system.drain(drainMs);
   await system.close();
   opened.monitor.restartsCancelled(placements.keys());
   await backupsEnded;

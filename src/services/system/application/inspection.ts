@@ -36,11 +36,13 @@ export interface ActorInspection<M extends AnyStateMachine = AnyStateMachine> {
   readonly error: Error | undefined;
   /** The earliest timer comes first. */
   readonly timers: readonly ActorTimer[];
-  /** The invokes that have not ended. If the actor is not running, its restart repeats them. */
+  /** The invokes whose end the machine has not handled. A restart runs those without `outcome`. */
   readonly invokes: readonly {
     readonly id: string;
     readonly src: string;
     readonly input: unknown;
+    /** The promise has settled, but its step has failed. `unstorable` explains a lost one. */
+    readonly outcome?: { output?: unknown; error?: unknown; unstorable?: string };
   }[];
 }
 

@@ -179,11 +179,9 @@ export class References {
     } catch (error) {
       const { code, message, cause } = error as ConclaveError;
       // The endpoint knows only the router's kind of the message, and the name of a partition.
-      let named = message
+      const named = message
         .replace("'custom'", () => `'${event.type}'`)
         .replace(`'${to}'`, () => `'${name}'`);
-      const isNew = (wanted.isStrict || !wanted.mayCreate) && serverOf(to) !== suffix;
-      if (isNew && code === 'TIMEOUT') named += "; a server of 0.8.0 drops 'strict' and 'create'";
       throw withReason(new ConclaveError(code, named, cause ? { cause } : {}), 'unanswered');
     }
     const reply = checkedReply(decodeMessage(envelope.payload), name, event);
@@ -257,11 +255,11 @@ function checkedReply(
   throw withReason(error, 'ignored');
 }
 
-/** A server of 0.8.0 sends no reason, so the code implies the reason wherever it can. */
-function reasonOf({ error: { code, cause } }: Refusal): RejectionReason {
+/** A full mailbox names its reason, because a full family has the same code. */
+function reasonOf({ error: { code } }: Refusal): RejectionReason {
   if (code === 'EVENT_IGNORED' || code === 'INCOMPATIBLE') return 'ignored';
   if (code === 'NOT_FOUND' || code === 'LIMIT') return 'absent';
-  return code === 'TIMEOUT' && cause !== undefined ? 'threw' : 'unanswered';
+  return code === 'STEP_FAILED' ? 'threw' : 'unanswered';
 }
 
 function withReason(error: Error, reason: RejectionReason): Error {

@@ -8,8 +8,9 @@ import {
 } from 'xstate';
 import { copyData } from '../../../../actors/copy-data.js';
 import { messageOf } from '../../../runtime/support/errors.js';
+import { hasExclusiveStates } from '../../../runtime/xstate/exclusive-states.js';
 import { nodesOf } from '../../../runtime/xstate/internals.js';
-import { activeStatesOf, snapshotOf } from '../../../runtime/xstate/snapshots.js';
+import { activeStatesOf, isSameState, snapshotOf } from '../../../runtime/xstate/snapshots.js';
 import type { Migrate, StoredState } from '../../durable/definition.js';
 import type { DeclaredWork } from '../storage/declared-work.js';
 import type { ActorRecord, Invoke } from '../storage/records.js';
@@ -33,7 +34,7 @@ export type SystemMigrate<M extends AnyStateMachine = AnyStateMachine> = (
   | (NonNullable<ReturnType<Migrate<M>>> & {
       /** By id, another input for a pending invoke, or the input with which a new invoke starts. */
       readonly inputs?: Readonly<Record<string, unknown>>;
-      /** The ids of the new invokes that must not start. */
+      /** The ids of new invokes that must not start, and of removed ones whose outcomes may go. */
       readonly ended?: readonly string[];
     })
   | undefined;
@@ -95,8 +96,29 @@ export function migrated(migration: Migration): Migrated | Misfit {
     const problem = `migrate returned the state ${state}, which the machine cannot be in`;
     return { problem, remedy: 'Make it return one of the new states' };
   }
-  if (snapshot.status === 'done') return { snapshot, invokes: [] };
-  return unsettledStateOf(snapshot, migration) ?? withInvokes(snapshot, migration, result);
+  const state =
+    snapshot.status === 'done'
+      ? { snapshot, invokes: [] }
+      : (unsettledStateOf(snapshot, migration) ?? withInvokes(snapshot, migration, result));
+  return 'problem' in state ? state : (droppedOutcomeOf(record, state, result) ?? state);
+}
+
+/** A stored outcome may be the only trace of a payment, so only `ended` may drop it. */
+function droppedOutcomeOf(
+  record: ActorRecord,
+  { invokes }: Migrated,
+  { ended = [] }: MigrateResult,
+): Misfit | undefined {
+  const dropped = record.invokes.find(({ id, outcome }) => {
+    const isKept = invokes.some((it) => it.id === id && it.outcome === outcome);
+    return outcome !== undefined && !isKept && !ended.includes(id);
+  });
+  if (dropped === undefined) return undefined;
+  const { id } = dropped;
+  return {
+    problem: `the invoke '${id}' has an outcome that no step has handled, and migrate drops it`,
+    remedy: `Keep that invoke's id and src until its step succeeds, or return ended: ['${id}']`,
+  };
 }
 
 export function versionText(version: string | undefined): string {
@@ -122,21 +144,11 @@ function snapshotAfter(
   const data = { value, context, history, order: [], children: {} };
   const snapshot = snapshotOf(machine, data);
   if (!snapshot || activeStatesOf(snapshot).some((it) => it.type === 'history')) return undefined;
-  if (hasExclusiveStates(machine.root, value)) return undefined;
+  const isKept = record.overlaps && isSameState(value, record.value);
+  if (hasExclusiveStates(machine.root, value) && !isKept) return undefined;
   return Object.assign(snapshot, {
     output: snapshot.status === 'done' ? record.output : undefined,
   });
-}
-
-/** Whether the value names two children of a state that is not parallel. XState accepts that. */
-export function hasExclusiveStates(
-  { type, states }: AnyStateNode,
-  value: StateValue = {},
-): boolean {
-  if (typeof value === 'string') return false;
-  const keys = Object.keys(value);
-  if (type !== 'parallel' && keys.length > 1) return true;
-  return keys.some((key) => hasExclusiveStates(states[key] as AnyStateNode, value[key]));
 }
 
 /** A migration takes no step, so the actor would stay in a state that it should leave at once. */

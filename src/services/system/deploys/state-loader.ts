@@ -2,13 +2,16 @@
  * Loads stored states into the running code, which may have been edited since. `startSystem`, the
  * simulator and `checkDeploy` all decide here whether a record fits. Nothing here writes.
  */
-import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import type { AnyMachineSnapshot } from 'xstate';
 import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
-import { transitionsOf } from '../../../runtime/chart-model/extract.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
-import { nodesOf } from '../../../runtime/xstate/internals.js';
+import {
+  hasExclusiveStates,
+  mayOverlap,
+  withoutOverlaps,
+} from '../../../runtime/xstate/exclusive-states.js';
 import { activeStatesOf, snapshotOf } from '../../../runtime/xstate/snapshots.js';
 import type { SystemActor } from '../define.js';
 import { memberOf } from '../messaging/addresses.js';
@@ -19,15 +22,16 @@ import {
   type ActorState,
   encodeRecord,
   hasSameWork,
+  keepsDeadlines,
   readRecord,
   stateMismatchOf,
   stateOf,
   versionOf,
   workMismatchOf,
 } from '../storage/records.js';
+import { FieldEdit, quoted } from './added-fields.js';
 import { type ChangedIds, changedIdsOf, withPresentIds } from './changed-ids.js';
 import {
-  hasExclusiveStates,
   type Migrated,
   type Misfit,
   migrated,
@@ -37,18 +41,25 @@ import {
 import { ambiguousStateOf, editedTimers, isOfAfter } from './timer-edits.js';
 
 const NO_WORK = new DeclaredWork('');
+const SYSTEM = { get: peer };
 
 export interface LoadOptions {
   /** Only a deploy calls `migrate`. A restart has not checked the states of the other actors. */
   readonly isDeploy: boolean;
+  /** The running code has written all records, so the loader need not call its `context`. */
+  readonly isSameCode?: boolean;
+  /** See `SystemNames.server`. */
+  readonly server?: string;
   /** The time from which new timers count. */
   unixMs(): number;
 }
 
 export interface LoadedState {
   readonly state: ActorState;
-  /** Set if the load has changed the state. This record must then replace the stored one. */
+  /** If set, this record must replace the stored one. */
   readonly record?: Uint8Array;
+  /** Whether the load has changed the states, the context, a history, a timer or an invoke. */
+  readonly isUpgraded?: boolean;
 }
 
 /** One stored state. `headerBytes` is the size of the header with which the log stores it. */
@@ -56,12 +67,13 @@ interface Stored {
   readonly name: Address;
   readonly record: ActorRecord;
   readonly headerBytes: number;
+  readonly edit: FieldEdit | undefined;
 }
 
 /** Loads the states of one named actor or family. */
 export class StateLoader {
-  /** The fields of the initial context that a loaded state lacks, with their positions in it. */
-  readonly missingFields = new Map<string, number>();
+  /** The fields that were filled into records which cannot show a rename, with their positions. */
+  readonly filledFields = new Map<string, number>();
   readonly spec: SystemActor;
   readonly #options: LoadOptions;
   /** Many records have the same list. */
@@ -70,7 +82,7 @@ export class StateLoader {
   readonly #removed = new Set<string>();
   /** By the id of the machine that has written a record. */
   readonly #changedIds = new Map<string, ChangedIds>();
-  #initialFields: readonly string[] | undefined;
+  #mayOverlap: boolean | undefined;
 
   constructor(spec: SystemActor, options: LoadOptions) {
     this.spec = spec;
@@ -79,9 +91,11 @@ export class StateLoader {
 
   /** Throws `DATA_VERSION` if the bytes are not a record of this release. */
   load(name: Address, bytes: Uint8Array, headerBytes = 0): LoadedState | Misfit {
-    const loaded = this.#load({ name, record: readRecord(bytes), headerBytes });
-    if ('state' in loaded && this.#options.isDeploy) this.#compareFields(name, loaded.state);
-    return loaded;
+    const record = readRecord(bytes);
+    const { isSameCode, server } = this.#options;
+    const self = (): object => selfOf(name, server);
+    const edit = isSameCode ? undefined : new FieldEdit(this.spec, record, self);
+    return this.#load({ name, record, headerBytes, edit });
   }
 
   /** Returns the record from which a named actor continues. Throws `INCOMPATIBLE`. */
@@ -101,15 +115,11 @@ export class StateLoader {
     let misfit: Misfit | undefined;
     if (changed !== undefined) misfit = needsMigrate(changed, renaming(record, snapshot));
     else if (snapshot !== undefined) {
-      const state = stateOf(record, snapshot);
-      const isUnchanged = hasSameWork(record, snapshot);
-      if (!isUnchanged) misfit = this.#misfitOfWork(record, snapshot);
+      misfit = this.#misfitOfWork(record, snapshot) ?? misfitOfFields(stored, record.context);
       if (misfit === undefined && !isOutdated) {
-        const edited = isUnchanged
-          ? { state }
-          : this.#rewritten(stored, state, versionOf(this.spec, state));
-        if ('state' in edited) return edited;
-        misfit = edited;
+        const adapted = this.#adapted(stored, snapshot);
+        if ('state' in adapted) return adapted;
+        misfit = adapted;
       }
     }
     if (migrate === undefined) return isOutdated ? otherVersion(record) : (misfit as Misfit);
@@ -120,19 +130,47 @@ export class StateLoader {
     return this.#migrate(stored, migrate, misfit?.problem);
   }
 
+  /** Loads a record that fits without `migrate`. */
+  #adapted(stored: Stored, found: AnyMachineSnapshot): LoadedState | Misfit {
+    const { record, edit } = stored;
+    const history = this.#historyOf(record);
+    const added = edit?.addedTo(record.context) ?? [];
+    const hasAllHistories = history.length === record.history.length;
+    const isUpgraded = !hasAllHistories || added.length > 0 || !hasSameWork(record, found);
+    if (!isUpgraded && (edit === undefined || edit.fields === record.fields)) {
+      return { state: stateOf(record, found) };
+    }
+    const snapshot = hasAllHistories ? found : this.#snapshotOf({ ...record, history });
+    const state = stateOf(record, snapshot as AnyMachineSnapshot);
+    const loaded = this.#rewritten(stored, state, versionOf(this.spec, state), added);
+    return 'state' in loaded ? { ...loaded, isUpgraded } : loaded;
+  }
+
   #migrate(stored: Stored, migrate: SystemMigrate, problem?: string): LoadedState | Misfit {
     const { machine } = this.spec;
     const { record: old } = stored;
     const ids = getOrAdd(this.#changedIds, old.machine, () => changedIdsOf(machine, old.machine));
-    const record = withSeparateData(withPresentIds(old, this.#workOf(old), ids));
+    const present = withSeparateData(withPresentIds(old, this.#workOf(old), ids));
+    const record = { ...present, history: this.#historyOf(present) };
     const id = memberOf(stored.name)?.key ?? stored.name;
     const result = migrated({ machine, migrate, record, work: this.#workOf(record), id, problem });
     if ('problem' in result) return result;
-    return this.#rewritten({ ...stored, record }, result, versionOf(this.spec));
+    const { context } = result.snapshot;
+    // The record's own code had this `migrate` and this version, so nothing shows that it is for
+    // this edit. Filling in the new field would hide the stored value of a renamed one.
+    const mayBeStale = record.isBinding && record.version === machine.version;
+    const misfit = mayBeStale ? misfitOfFields(stored, context) : undefined;
+    if (misfit !== undefined) {
+      const remedy = "Make migrate set the new fields or omit the old ones, or change 'version'";
+      return { problem: `${misfit.problem}, and migrate converts neither`, remedy };
+    }
+    const missing = stored.edit?.missingIn(context) ?? [];
+    return this.#rewritten({ ...stored, record }, result, versionOf(this.spec), missing);
   }
 
   /** Returns undefined if `editedTimers` can adapt the record to the snapshot's states. */
   #misfitOfWork(record: ActorRecord, snapshot: AnyMachineSnapshot): Misfit | undefined {
+    if (hasSameWork(record, snapshot)) return undefined;
     const work = this.#workOf(record);
     if (!work.differsOnlyInDelays(snapshot)) {
       return invokeMisfit(record, work, snapshot);
@@ -143,20 +181,22 @@ export class StateLoader {
     return needsMigrate(`${problem}. A migration starts all its timers afresh`, 'value, context');
   }
 
-  /** Adapts the timers, and makes the new record. */
+  /** Fills in the `missing` fields, adapts the timers, and makes the new record. */
   #rewritten(
-    { name, record, headerBytes }: Stored,
+    { name, record, headerBytes, edit }: Stored,
     { snapshot, invokes }: Migrated,
     version: ActorState['version'],
+    missing: readonly string[],
   ): LoadedState | Misfit {
-    const { keepDeadlines } = this.spec;
+    if (edit !== undefined) snapshot.context = edit.filled(snapshot.context, missing);
     let timers: ActorState['timers'] = [];
     try {
       // A machine that finishes cancels all its timers, so none of them has fired.
       const work = record.status === 'done' ? NO_WORK : this.#workOf(record);
-      const nowMs = keepDeadlines ? this.#options.unixMs() : undefined;
-      const edit = { snapshot, work, timers: record.timers, self: selfOf(name), nowMs };
-      if (snapshot.status === 'active') timers = editedTimers(edit);
+      const nowMs = keepsDeadlines(this.spec) ? this.#options.unixMs() : undefined;
+      const stored = { work, timers: record.timers, value: record.value };
+      const self = selfOf(name, this.#options.server);
+      if (snapshot.status === 'active') timers = editedTimers({ ...stored, snapshot, self, nowMs });
     } catch (cause) {
       const remedy = "Compute the delay from the context, and fill in that with 'migrate'";
       return { problem: `a new timer cannot start: ${messageOf(cause)}`, remedy, cause };
@@ -164,38 +204,51 @@ export class StateLoader {
     timers = timers.filter((it) => !it.invoke || invokes.some(({ id }) => id === it.invoke));
     try {
       const finishedMs = snapshot.status === 'done' ? record.finishedMs : undefined;
-      const bytes = encodeRecord({ snapshot, timers, invokes, finishedMs, version }, headerBytes);
+      const { fields } = edit ?? record;
+      const state = { snapshot, timers, invokes, finishedMs, version, fields };
+      const bytes = encodeRecord(state, headerBytes);
+      if (record.fields === undefined && edit !== undefined) this.#noteFilled(edit, missing);
       // The decoded copy shares no object with other members, or with the module.
       const copy = readRecord(bytes);
-      return {
-        state: stateOf(copy, Object.assign(snapshot, { context: copy.context })),
-        record: bytes,
-      };
+      snapshot.context = copy.context;
+      return { state: stateOf(copy, snapshot), record: bytes, isUpgraded: true };
     } catch (cause) {
-      return { problem: messageOf(cause), remedy: 'Change the result of migrate', cause };
+      const remedy = 'Change the result of migrate, or the initial value of a new field';
+      return { problem: messageOf(cause), remedy, cause };
+    }
+  }
+
+  #noteFilled(edit: FieldEdit, missing: readonly string[]): void {
+    for (const field of missing) {
+      if (edit.hasValue(field)) getOrAdd(this.filledFields, field, () => edit.positionOf(field));
     }
   }
 
   #snapshotOf(record: ActorRecord): AnyMachineSnapshot | undefined {
     const removed = this.#removed;
     if (removed.size > 0 && removed.has(JSON.stringify(record.value))) return undefined;
-    const { machine } = this.spec;
-    const snapshot = snapshotOf(machine, { ...record, children: {} });
-    if (snapshot !== undefined && !hasFormerRegions(record, machine)) return snapshot;
-    removed.add(JSON.stringify(record.value));
-    return undefined;
+    const snapshot = snapshotOf(this.spec.machine, { ...record, children: {} });
+    if (snapshot === undefined) removed.add(JSON.stringify(record.value));
+    const hasOverlap = hasExclusiveStates(this.spec.machine.root, record.value);
+    return hasOverlap && !this.#isOwnOverlap(record) ? undefined : snapshot;
+  }
+
+  /** The record's histories, without those whose states can no longer be active together. */
+  #historyOf(record: ActorRecord): ActorRecord['history'] {
+    const { history } = record;
+    if (history.length === 0 || this.#isOwnOverlap(record)) return history;
+    return withoutOverlaps(history, this.spec.machine);
+  }
+
+  /** Whether XState, and not an edit, is the cause. A record without `fields` does not say. */
+  #isOwnOverlap({ fields, overlaps }: ActorRecord): boolean {
+    if (overlaps || fields !== undefined) return overlaps === true;
+    this.#mayOverlap ??= mayOverlap(this.spec.machine);
+    return this.#mayOverlap;
   }
 
   #workOf({ declared }: ActorRecord): DeclaredWork {
     return getOrAdd(this.#work, declared, () => new DeclaredWork(declared));
-  }
-
-  #compareFields(name: Address, { snapshot: { context } }: ActorState): void {
-    this.#initialFields ??= initialFieldsOf(this.spec, name);
-    if (typeof context !== 'object' || context === null) return;
-    this.#initialFields.forEach((field, at) => {
-      if (!(field in context)) this.missingFields.set(field, at);
-    });
   }
 }
 
@@ -206,26 +259,15 @@ export function incompatibleError(subject: string, misfit: Misfit): ConclaveErro
   return new ConclaveError('INCOMPATIBLE', message, cause === undefined ? {} : { cause });
 }
 
-export function missingFieldsWarning(name: string, fields: readonly string[]): string {
-  const listed = fields.map((it) => `'${it}'`).join(', ');
-  const added = fields.map((it) => `${it}: VALUE`).join(', ');
-  return (
-    `stored states of '${name}' lack ${listed} of the initial context, which will read as ` +
-    "undefined. Give the machine a new 'version', and add " +
-    `migrate: ({ value, context }) => ({ value, context: { ${added}, ...context } })`
+function misfitOfFields({ edit }: Stored, context: unknown): Misfit | undefined {
+  const { from, to } = edit?.renameIn(context) ?? {};
+  if (from === undefined || to === undefined) return undefined;
+  const problem = `the initial context has lost ${quoted(from)} and gained ${quoted(to)}`;
+  const renamed = `${JSON.stringify(to[0])}: context[${JSON.stringify(from[0])}]`;
+  return needsMigrate(
+    `${problem}, which may be a rename`,
+    `value, context: { ${renamed}, ...context }`,
   );
-}
-
-/**
- * Whether the record is in several regions of a state that is no longer parallel. XState itself can
- * activate two children of such a state, through a history state or a transition with several
- * targets. For a machine with either, the record does not prove an edit.
- */
-function hasFormerRegions({ value }: ActorRecord, machine: AnyStateMachine): boolean {
-  if (!hasExclusiveStates(machine.root, value)) return false;
-  const states = [...nodesOf(machine).values()];
-  const hasHistory = states.some(({ type }) => type === 'history');
-  return !hasHistory && states.flatMap(transitionsOf).every(({ target = [] }) => target.length < 2);
 }
 
 /**
@@ -282,18 +324,7 @@ function otherVersion({ version }: ActorRecord): Misfit {
 }
 
 /** Stands for `self` in the functions that only compute a value, such as `keyOf(self)`. */
-function selfOf(name: Address): object {
-  return Object.defineProperties(peer(name), { id: { value: name }, sessionId: { value: name } });
-}
-
-/** A field that starts as undefined reads the same when it is missing. */
-function initialFieldsOf({ machine, input }: SystemActor, name: Address): string[] {
-  const { context } = machine.config;
-  try {
-    const args = { input: copyData(input), self: selfOf(name) };
-    const initial = typeof context === 'function' ? context(args) : context;
-    return Object.keys(initial ?? {}).filter((field) => initial[field] !== undefined);
-  } catch {
-    return [];
-  }
+function selfOf(name: Address, server = ''): object {
+  const hidden = { id: { value: name }, sessionId: { value: name }, system: { value: SYSTEM } };
+  return Object.defineProperties({ $peer: name + server }, hidden);
 }

@@ -2,7 +2,8 @@
  * Adapts an actor's stored timers to edited code. A timer of `after` is known by its state and its
  * key. `docs/reference/deploys.md` has the rules as a table.
  */
-import type { AnyMachineSnapshot, AnyStateNode } from 'xstate';
+import type { AnyMachineSnapshot, AnyStateNode, StateValue } from 'xstate';
+import { nodesOf } from '../../../runtime/xstate/internals.js';
 import { activeStatesOf } from '../../../runtime/xstate/snapshots.js';
 import { RESTORED } from '../messaging/messages.js';
 import { delayMicrosOf } from '../stepping/stepper.js';
@@ -20,8 +21,10 @@ export interface StoredTimers {
 export interface TimerEdit extends StoredTimers {
   /** The actor's state under the new code. */
   readonly snapshot: AnyMachineSnapshot;
+  /** The stored state value. */
+  readonly value: StateValue;
   readonly self: object;
-  /** The Unix time, with `keepDeadlines`. Without that option, a timer has no due time. */
+  /** The Unix time. Undefined with `keepDeadlines: false`, so that a timer has no due time. */
   readonly nowMs: number | undefined;
 }
 
@@ -55,7 +58,13 @@ export function editedTimers(edit: TimerEdit): Timer[] {
     for (const key of keys) if (!fresh.includes(key)) kept.add(eventTypeOf(state, key));
     const replaced = isAmbiguous ? [] : removed.flatMap((it) => timerOf(state, it, timers) ?? []);
     for (const key of fresh) {
-      const timer = newTimer(eventTypeOf(state, key), key, edit);
+      const type = eventTypeOf(state, key);
+      const moved = nowMs === undefined ? undefined : movedTimerOf(state, key, edit);
+      if (moved !== undefined) {
+        started.push({ ...moved, id: type, event: { type } });
+        continue;
+      }
+      const timer = newTimer(type, key, edit);
       if (nowMs !== undefined) {
         timer.dueMs = Math.min(nowMs, ...replaced.map(startMsOf)) + timer.delayMicros / 1000;
       }
@@ -63,6 +72,35 @@ export function editedTimers(edit: TimerEdit): Timer[] {
     }
   }
   return [...timers.filter((it) => !isOfAfter(it) || kept.has(it.id)), ...started];
+}
+
+/**
+ * Returns the pending timer with this key whose state no longer exists, if `state` is the only
+ * newly entered state with that key. Of several such timers, it returns the earliest.
+ */
+function movedTimerOf(state: AnyStateNode, key: string, edit: TimerEdit): Timer | undefined {
+  const { snapshot, timers, work, value } = edit;
+  const prefix = eventTypeOf({ id: '' }, key);
+  const orphans = timers.filter((timer) => {
+    if (timer.dueMs === undefined || !isOfAfter(timer) || !timer.id?.startsWith(prefix))
+      return false;
+    const id = timer.id.slice(prefix.length);
+    return !nodesOf(snapshot.machine).has(id) && work.delaysOf({ id }).includes(key);
+  });
+  if (orphans.length === 0) return undefined;
+  const gaining = activeStatesOf(snapshot).filter((it) => changesOf(it, edit).added.includes(key));
+  // A state whose explicit `id` has changed is newly entered too, but has its stored path.
+  const atNewPaths = gaining.filter(({ path }) => !hasPath(value, path));
+  const entered = atNewPaths.length > 0 ? atNewPaths : gaining;
+  if (entered.length !== 1 || entered[0] !== state) return undefined;
+  return orphans.reduce((a, b) => ((b.dueMs as number) < (a.dueMs as number) ? b : a));
+}
+
+function hasPath(value: StateValue | undefined, [first, ...rest]: readonly string[]): boolean {
+  if (first === undefined || value === undefined) return value !== undefined;
+  return typeof value === 'string'
+    ? value === first && rest.length === 0
+    : hasPath(value[first], rest);
 }
 
 function changesOf(state: AnyStateNode, { work, timers }: StoredTimers): KeyChanges {

@@ -90,15 +90,13 @@ function statusOf({ stage, lastSnapshot }: MachineInstance): MemberStatus['statu
   return lastSnapshot?.status === 'done' ? 'done' : 'active';
 }
 
-/** Adds up the partitions. As in durable statecharts, an empty state is a hidden field with 0. */
+/** Adds up the partitions. A state without members has the count 0. */
 export function familyCounts(
   machine: AnyStateMachine,
   partitions: readonly MemberCounts[],
 ): MemberCounts {
   const sum = sumOfCounts(partitions);
-  const { '': _root, ...states } = sum.states;
-  for (const path of pathsOf(machine)) {
-    if (!Object.hasOwn(states, path)) Object.defineProperty(states, path, { value: 0 });
-  }
+  const { '': _root, ...occupied } = sum.states;
+  const states = { ...Object.fromEntries([...pathsOf(machine)].map((it) => [it, 0])), ...occupied };
   return { ...sum, states };
 }

@@ -48,6 +48,9 @@ const RESTART = 'restart';
 /** The timer that removes a finished member. */
 export const EXPIRY = 'expiry';
 
+/** A member that is still `stored` may have failed before the partition's restart. */
+const RETRIED_STAGES = ['failed', 'backoff', 'stored'];
+
 /** The actor loop sees a machine without states, which has this tag. */
 export const FAMILY_TAG = 'conclave.family';
 
@@ -123,9 +126,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   retry(name: Address, answer: (report: InstanceReport | undefined) => void): void {
     this.post('retry', '', () => {
       const member = this.#members.get(name);
-      if (member?.stage.name === 'failed' || member?.stage.name === 'backoff') {
+      if (member !== undefined && RETRIED_STAGES.includes(member.stage.name)) {
         this.#supervisors.delete(member);
-        this.#start(member);
+        this.#start(member, { isRetry: true });
       }
       this.#report(name, answer);
     });
@@ -355,7 +358,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   /** Starts a member that is stored, or has crashed. */
-  #start(member: MachineInstance): void {
+  #start(member: MachineInstance, start = { isRetry: false }): void {
     const { record, stage } = member;
     const stored =
       stage.name === 'stored' ? stage.state : record && decodeRecord(record, this.spec.machine);
@@ -367,7 +370,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.#stored.delete(member);
     this.#timers.cancel(member, RESTART);
     const failure = member.start(stored);
-    if (failure === undefined) member.recover();
+    if (failure === undefined) member.recover(start);
     else this.crashed(member, failure);
   }
 
@@ -392,7 +395,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (cause === undefined) return getOrAdd(this.#members, name, () => member);
     this.host.removeMember();
     const problem = `the event '${delivery.event.type}' threw while it created '${name}'`;
-    this.refuse(delivery, new ConclaveError('TIMEOUT', `${problem}: ${cause.message}`, { cause }));
+    const error = new ConclaveError('STEP_FAILED', `${problem}: ${cause.message}`, { cause });
+    this.refuse(delivery, error);
     this.host.reportException(name, 'the first step threw, so the member does not exist', cause);
     return undefined;
   }

@@ -35,16 +35,13 @@ const KINDS = [
   'handled',
   /** The reply of an actor that is in a final state. */
   'finished',
-  /** A `Refusal`. It is not a reply for the router, so a caller of release 0.7.0 ignores it. */
+  /** A `Refusal`. It is not a reply for the router, and names its request itself. */
   'refused',
   /** The request to remove a member. Its sender waits for `handled`. */
   'remove',
 ] as const;
 
-/**
- * The options of a call are the high bits of its kind. Release 0.8.0 does not know the resulting
- * kinds, so it drops such a call instead of running it without its options.
- */
+/** The options of a call are the high bits of its kind. */
 const STRICT = 0x40;
 const NO_CREATION = 0x80;
 const KIND_MASK = 0x3f;

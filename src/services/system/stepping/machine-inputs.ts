@@ -6,10 +6,10 @@ import type { AnyEventObject } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import { namesEvent } from '../../../runtime/xstate/snapshots.js';
 import type { SystemActor } from '../define.js';
-import type { Outcome } from '../host.js';
 import { RESTORED } from '../messaging/messages.js';
 import { withSender } from '../messaging/peers.js';
-import type { Invoke, Timer } from '../storage/records.js';
+import type { Outcome } from '../storage/records.js';
+import { type Invoke, keepsDeadlines, type Timer } from '../storage/records.js';
 import type { MachineStepper, StepperHost } from './stepper.js';
 
 /** The restart event, or the name of a timer that has missed its deadline. */
@@ -27,7 +27,7 @@ export function* restartInputs(
   if (snapshot.status === 'active' && namesEvent(snapshot, RESTORED)) {
     yield { event: { type: RESTORED } };
   }
-  if (!spec.keepDeadlines) return;
+  if (!keepsDeadlines(spec)) return;
   const nowMs = host.unixMs();
   const overdue = [...stepper.timers]
     .map(([name, { dueMs = Infinity }]) => ({ name, dueMs }))

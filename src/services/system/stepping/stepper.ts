@@ -14,10 +14,12 @@ import type { SystemNames } from '../messaging/addresses.js';
 import { encodeMessage, plainEvent, RESTORED } from '../messaging/messages.js';
 import { nameOfPeer, type Peer, peer, withSender } from '../messaging/peers.js';
 import { receiverOf } from '../messaging/receivers.js';
+import { listOfFields } from '../storage/initial-fields.js';
 import {
   type ActorState,
   encodeRecord,
   type Invoke,
+  keepsDeadlines,
   readRecord,
   type Timer,
   versionOf,
@@ -106,6 +108,8 @@ export class MachineStepper {
   snapshot!: AnyMachineSnapshot;
   /** Whether the last step has taken a transition with a target or an action. */
   hasTakenTransition = false;
+  /** Whether the last step has failed because no transition handles an invoke's error. */
+  hasUnhandledError = false;
   /** The pending timers, by their names in the actor's timer port. */
   #timers = new Map<string, Timer>();
   /** The pending invokes, each with the child that stands for it in the snapshot. */
@@ -128,6 +132,9 @@ export class MachineStepper {
   #microsteps = 0;
   #timerCount = 0;
   #version: ActorState['version'];
+  #fields: ActorState['fields'];
+  /** The timers that the current step has made uncancellable. A checkpoint shares them. */
+  #released: Timer[] | undefined;
 
   constructor(options: StepperOptions) {
     this.#options = options;
@@ -138,7 +145,8 @@ export class MachineStepper {
   get state(): ActorState {
     const { snapshot } = this;
     const timers = [...this.#timers.values()];
-    return { snapshot, timers, invokes: [...this.#invokes.keys()], version: this.#version };
+    const invokes = [...this.#invokes.keys()];
+    return { snapshot, timers, invokes, version: this.#version, fields: this.#fields };
   }
 
   get timers(): ReadonlyMap<string, Timer> {
@@ -154,7 +162,11 @@ export class MachineStepper {
       const fresh = copiedData();
       const input = fresh(spec.input, 'declared');
       const start = () => spec.machine.getInitialSnapshot(this.#scope, input);
-      this.#enter(withFreshContext(spec.machine, fresh, start));
+      const freshContext: typeof fresh = (data, origin) => {
+        if (spec.persist) this.#fields = listOfFields(data);
+        return fresh(data, origin);
+      };
+      this.#enter(withFreshContext(spec.machine, freshContext, start));
       this.#firstActions = undefined;
       for (const action of actions) this.#execute(action);
     });
@@ -164,6 +176,7 @@ export class MachineStepper {
   restore(stored: ActorState): Step {
     const { snapshot, timers, invokes } = stored;
     this.#version = versionOf(this.#options.spec, stored);
+    this.#fields = stored.fields;
     return this.#run(() => {
       this.snapshot = snapshot;
       this.reviveSelf(snapshot.context);
@@ -279,16 +292,19 @@ export class MachineStepper {
     this.#effects = effects;
     this.#microsteps = 0;
     this.hasTakenTransition = false;
+    this.hasUnhandledError = false;
     try {
       if (this.#withCopies === undefined) this.#complete(begin);
       else this.#withCopies(() => this.#complete(begin));
     } catch (error) {
       this.#ownEvents.length = 0;
       this.#deferredEvents = undefined;
+      for (const timer of this.#released ?? []) timer.isCancellable = true;
       throw this.#explained(error);
     } finally {
       this.#effects = undefined;
       this.#earlySends = undefined;
+      this.#released = undefined;
     }
     return [this.snapshot, effects];
   }
@@ -335,7 +351,8 @@ export class MachineStepper {
   }
 
   #enter(snapshot: AnyMachineSnapshot): void {
-    if (snapshot.status === 'error') throw snapshot.error;
+    this.hasUnhandledError = snapshot.status === 'error';
+    if (this.hasUnhandledError) throw snapshot.error;
     if (snapshot.status === 'stopped') throw usage("'xstate.stop' is internal; use a final state");
     this.snapshot = snapshot;
   }
@@ -420,7 +437,11 @@ export class MachineStepper {
 
   #releaseId(id: string | undefined): void {
     if (id === undefined) return;
-    for (const timer of this.#timers.values()) if (timer.id === id) timer.isCancellable = false;
+    for (const timer of this.#timers.values()) {
+      if (timer.id !== id || !timer.isCancellable) continue;
+      timer.isCancellable = false;
+      if (this.#effects !== undefined) this.#released = [...(this.#released ?? []), timer];
+    }
   }
 
   #setTimer(timer: Timer): void {
@@ -433,7 +454,7 @@ export class MachineStepper {
   /** Updates the timer's due time, and returns how long the timer has left. */
   #schedule(timer: Timer): Micros {
     const { spec, host } = this.#options;
-    if (!spec.keepDeadlines) {
+    if (!keepsDeadlines(spec)) {
       // The due time would be out of date if the option were turned on again.
       if ('dueMs' in timer) delete timer.dueMs;
       return timer.delayMicros;

@@ -8,6 +8,7 @@ import type { Address, Micros } from '../../../../actors/ports.js';
 import { RECORD_BYTES_MAX } from '../../../runtime/storage/log/actor-log.js';
 import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import { hasOverlap } from '../../../runtime/xstate/exclusive-states.js';
 import { nodesOf } from '../../../runtime/xstate/internals.js';
 import {
   activeStatesOf,
@@ -22,7 +23,7 @@ import { LOSSLESS } from '../messaging/messages.js';
 import { declaredWork } from './declared-work.js';
 
 const RECORD_VERSION = 1;
-/** The same format with `CodeVersion.isBinding`, which 0.8.0 refuses. `MEMBER_RECORD` is 2. */
+/** The same format with `CodeVersion.isBinding` in its first byte. `MEMBER_RECORD` is 2. */
 const BINDING_RECORD_VERSION = 3;
 /**
  * The errors that were read from records. They are written back whole, because a record from before
@@ -46,16 +47,24 @@ export interface Timer {
   isCancellable: boolean;
   /** The id of the invoke that receives the event, instead of `to`. */
   readonly invoke?: string;
-  /** With `keepDeadlines`, the Unix time at which the timer fires. Release 0.7.0 ignores it. */
+  /** The Unix time at which the timer fires. Without it, the timer starts with its actor. */
   dueMs?: number;
 }
 
-/** An invoked promise, callback or observable that has not ended. */
+/** How an invoke has ended. */
+export type Outcome = { readonly output: unknown } | { readonly error: unknown };
+
+/** See `stored-outcomes.ts`. `unstorable` is the reason why the outcome itself is missing. */
+export type StoredOutcome = Outcome | { readonly unstorable: string };
+
+/** An invoked promise, callback or observable whose end the machine has not handled. */
 export interface Invoke {
   readonly id: string;
   /** The name of the logic. XState generates one for inline logic. */
   readonly src: string;
   input: unknown;
+  /** Set if the promise has settled, and must not run again. From cluster version 7. */
+  outcome?: StoredOutcome;
 }
 
 /** The code that has created a state, or has last migrated it. */
@@ -70,24 +79,34 @@ export interface ActorState {
   readonly snapshot: AnyMachineSnapshot;
   readonly timers: readonly Timer[];
   readonly invokes: readonly Invoke[];
-  /** For `expireAfterMs`, the Unix time of reaching a final state. Release 0.8.0 ignores it. */
+  /** For `expireAfterMs`, the Unix time of reaching a final state. */
   finishedMs?: number | undefined;
   /** Undefined for code that has neither a `version` nor `migrate`. */
   readonly version?: CodeVersion | undefined;
+  /** See `initial-fields.ts`. Undefined in a record from before cluster version 7. */
+  readonly fields?: string | undefined;
 }
 
 export interface ActorRecord
   extends Omit<SnapshotData, 'children'>,
-    Omit<ActorState, 'snapshot' | 'version'> {
+    Omit<ActorState, 'snapshot' | 'version' | 'fields'> {
   readonly machine: string;
   readonly status: string;
   readonly output: unknown;
   /** See `declared-work.ts`. */
   readonly declared: string;
-  /** `CodeVersion.name`. Release 0.8.0 ignores it. */
+  /** `CodeVersion.name`. */
   version?: string;
   /** `CodeVersion.isBinding`. It is stored in the first byte. */
   isBinding?: true;
+  fields?: string;
+  /** Set if the code that wrote the record has itself entered exclusive states together. */
+  overlaps?: true;
+}
+
+/** Whether a timer keeps its due time across restarts. */
+export function keepsDeadlines(spec: { persist?: boolean; keepDeadlines?: boolean }): boolean {
+  return spec.persist === true && spec.keepDeadlines !== false;
 }
 
 /** The version for the records of a state. Without `migrate`, a stored state keeps its own. */
@@ -159,9 +178,10 @@ export function readRecord(bytes: Uint8Array): ActorRecord {
 
 /** `snapshot` has the record's states. */
 export function stateOf(record: ActorRecord, snapshot: AnyMachineSnapshot): ActorState {
-  const { timers, invokes, output, finishedMs, version: name, isBinding = false } = record;
+  const { timers, invokes, output, finishedMs, fields, version: name, isBinding = false } = record;
   const version = name !== undefined || isBinding ? { name, isBinding } : undefined;
-  return { snapshot: Object.assign(snapshot, { output }), timers, invokes, finishedMs, version };
+  Object.assign(snapshot, { output });
+  return { snapshot, timers, invokes, finishedMs, version, fields };
 }
 
 /** Whether a log with this record belongs to a persistent actor, and not to a `defineActor`. */
@@ -173,7 +193,8 @@ export function isActorRecord(bytes: Uint8Array): boolean {
   }
 }
 
-function recordOf({ snapshot, timers, invokes, finishedMs, version }: ActorState): ActorRecord {
+function recordOf(state: ActorState): ActorRecord {
+  const { snapshot, timers, invokes, finishedMs, version, fields } = state;
   const record: ActorRecord = {
     machine: snapshot.machine.id,
     status: snapshot.status,
@@ -188,6 +209,9 @@ function recordOf({ snapshot, timers, invokes, finishedMs, version }: ActorState
   };
   if (finishedMs !== undefined) record.finishedMs = finishedMs;
   if (version?.name !== undefined) record.version = version.name;
+  if (fields !== undefined) record.fields = fields;
+  if (record.order.length + record.history.length > 0 && hasOverlap(snapshot))
+    record.overlaps = true;
   return record;
 }
 

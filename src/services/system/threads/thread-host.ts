@@ -16,6 +16,7 @@ import type { FeedCounters } from './feed.js';
 import type { MailboxLoads } from './mailbox-loads.js';
 import { Reporter } from './reporter.js';
 import { startInvoke } from './thread-invokes.js';
+import type { UnhandledRejections } from './unhandled-rejections.js';
 
 /** An actor or a partition reports this many problems in each interval, and counts the rest. */
 const REPORTS = { count: 10, intervalMs: 10_000 };
@@ -65,9 +66,11 @@ export const SYSTEM_COUNTERS = {
   loading: 0,
   /** 1 once the application has called `close`. */
   closing: 1,
-  /** 1 if `close` has the option `finishPromises`. */
+  /** 1 unless `close` has `finishPromises: false`. */
   finishesPromises: 2,
-  length: 3,
+  /** An actor sets this to 1 while `close` waits for one of its promises. */
+  waitsForPromise: 3,
+  length: 4,
 } as const;
 
 export const FAMILY_COUNTERS = {
@@ -80,10 +83,17 @@ export const FAMILY_COUNTERS = {
   partitions: 3,
 } as const;
 
+/** What the actors of a thread share. `testSystem` has only the names. */
+interface ThreadParts {
+  readonly names: SystemNames;
+  readonly loads?: MailboxLoads;
+  readonly rejections?: UnhandledRejections;
+}
+
 /** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
 export function threadHost(
   spec: SystemActor,
-  { names, loads }: { readonly names: SystemNames; readonly loads?: MailboxLoads },
+  { names, loads, rejections }: ThreadParts,
   input: HostInput,
   context: PortContext,
 ): MachineHost & PartitionHost {
@@ -93,6 +103,7 @@ export function threadHost(
   const isClosing = (): boolean => Atomics.load(system, SYSTEM_COUNTERS.closing) === 1;
   context.onStop(() => reporter.stop({ isLast: isClosing() }));
   const report = boundedReports(context);
+  if (rejections !== undefined) context.onStop(rejections.addReporter(report));
   const addCount = (counter: number, count: number): void => {
     counts[counter] = (counts[counter] as number) + count;
   };
@@ -122,7 +133,10 @@ export function threadHost(
     now: thread.now,
     isClosing,
     onDeployed: () => Atomics.store(input.deploy.isStored, 0, 1),
-    finishesPromises: () => Atomics.load(system, SYSTEM_COUNTERS.finishesPromises) === 1,
+    finishesPromises: () => {
+      const waits = Atomics.load(system, SYSTEM_COUNTERS.finishesPromises);
+      return Atomics.store(system, SYSTEM_COUNTERS.waitsForPromise, waits) === 1;
+    },
     ...(loads && { loads }),
     log: (_, ...values) => console.log(...values),
     run: (_, step) => step(),
@@ -164,7 +178,7 @@ function mailboxWatcher(
   loads.open(index);
   context.onStop(() => loads.close(index));
   const message = `a mailbox of '${name}' is full, so the event was dropped; send it again later`;
-  const full = { name: 'ConclaveError', code: 'TIMEOUT', message };
+  const full = { name: 'ConclaveError', code: 'LIMIT', message };
   return {
     onLength: (length) => loads.setLength(index, length),
     answerOverflow: (it) => (it.rpc === 'request' ? refusalOf(it, full, 'full') : undefined),

@@ -56,7 +56,8 @@ export class FamilyCrashes {
     const { free, counted } = this.#moves.of(node, memory);
     const [start, ...others] = [...free, ...counted].filter((it) => it.action.kind === 'start');
     if (start?.node === undefined || others.length > 0) return undefined;
-    if (!hasRestartSteps(specs[start.actor] as SystemActor)) return start;
+    const spec = specs[start.actor] as SystemActor;
+    if (!hasRestartSteps(spec, node.local.state.timers.size)) return start;
     const hasOutputs = start.sends.length > 0 || start.outcome?.calls.length !== 0;
     return model.readsDown || hasOutputs || start.node.local !== node.local ? undefined : start;
   }

@@ -8,7 +8,6 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
 import type { SystemFamily } from '../../../services/system/define.js';
-import type { Outcome as InvokeOutcome } from '../../../services/system/host.js';
 import { APPLICATION } from '../../../services/system/messaging/addresses.js';
 import {
   decodeMessage,
@@ -29,6 +28,7 @@ import {
   MachineStepper,
   type StepperHost,
 } from '../../../services/system/stepping/stepper.js';
+import type { Outcome as InvokeOutcome } from '../../../services/system/storage/records.js';
 import {
   decodeRecord,
   encodeRecord,

@@ -1,5 +1,6 @@
 /** Lists the moves of one actor. `state.ts` defines a move, and numbers the reductions. */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { keepsDeadlines } from '../../../services/system/storage/records.js';
 import type { Attempt, Sampled } from './attempt.js';
 import type { CheckResults, Job, StubRun } from './check-results.js';
 import { arrivalsIn, type Message, SET } from './links.js';
@@ -28,6 +29,8 @@ export interface Move {
   readonly creation?: Sampled<Outcome> | undefined;
   /** The move drops a message to an absent member. Only a full family allows that. */
   readonly isRefusal?: boolean;
+  /** For a family's crash: whether the move needs a member that keeps a deadline, or none. */
+  readonly needsDeadline?: boolean;
   /** The machine's step, if the move has one. */
   readonly outcome?: Outcome | undefined;
   readonly sample?: Sample | undefined;
@@ -243,7 +246,13 @@ export class Moves {
     if (mayStayDown) yield crash('dead');
     if (!mayRestart) return;
     if (this.#isDowntimeVisible(node)) yield crash('down');
-    else yield* this.#restarts(nodes.afterCrash(node, 'down'));
+    else if (attempt.roster.isFamily(actor) && keepsDeadlines(attempt.specs[actor] ?? {})) {
+      // The members' timers are in other nodes, so the transition chooses one of these moves.
+      yield { ...crash('down'), needsDeadline: true };
+      for (const restart of this.#restarts(nodes.afterCrash(node, 'down'))) {
+        yield { ...restart, needsDeadline: false };
+      }
+    } else yield* this.#restarts(nodes.afterCrash(node, 'down'));
   }
 
   /** Otherwise a crash and its restart are one move (reduction 5). */
@@ -257,7 +266,7 @@ export class Moves {
     return !attempt.rules.losesAllTo(local.actor) || inbox.some(({ from }) => from === local.actor);
   }
 
-  /** With `keepDeadlines`, the restart itself handles the timers that have become due. */
+  /** The restart itself handles the timers whose kept deadlines have passed. */
   *#restarts(down: NodeParts, overdue: readonly number[] = []): Generator<Move> {
     const { attempt, nodes } = this.#parts;
     const { actor } = down.local;

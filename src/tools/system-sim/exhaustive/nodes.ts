@@ -3,7 +3,9 @@
  * number, and computes the node after a step, a crash, a new message or a jump of time.
  */
 import type { Micros } from '../../../../actors/ports.js';
+import type { SystemActor } from '../../../services/system/define.js';
 import { DELAY_MICROS_MAX } from '../../../services/system/stepping/stepper.js';
+import { keepsDeadlines } from '../../../services/system/storage/records.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { EQUAL_ORPHANS_MAX } from './budget.js';
 import type { CheckResults, Job } from './check-results.js';
@@ -170,7 +172,7 @@ export class Nodes {
       // The simulator never fires a timer of the longest delay.
       return was >= 0 || micros >= DELAY_MICROS_MAX ? [] : { at, delay, wait: delay };
     });
-    // A restart without `keepDeadlines` sets all timers at once.
+    // A restart that keeps no deadline sets all timers at once.
     const isRestart = before?.mode === 'down' || before?.isStored === true;
     const isOneMoment = isTimed || (isRestart && !this.keepsDeadlines(before.local));
     return isOneMoment ? byWait([...kept, ...added]) : [...kept, ...byWait(added)];
@@ -200,8 +202,10 @@ export class Nodes {
     });
   }
 
-  keepsDeadlines({ actor, expiry }: Local): boolean {
-    return expiry !== undefined || this.#attempt.specs[actor]?.keepDeadlines === true;
+  /** Whether the local state has a timer that keeps running while its actor is down. */
+  keepsDeadlines({ actor, expiry, state }: Local): boolean {
+    if (expiry !== undefined) return true;
+    return state.timers.size > 0 && keepsDeadlines(this.#attempt.specs[actor] as SystemActor);
   }
 
   /** Adds the jobs of abandoned invokes, if they can still matter (reduction 7). */

@@ -7,6 +7,7 @@
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Micros } from '../../../../actors/ports.js';
 import { memberOf } from '../../../services/system/messaging/addresses.js';
+import { keepsDeadlines } from '../../../services/system/storage/records.js';
 import type { Attempt } from './attempt.js';
 import type { CheckResults, Job } from './check-results.js';
 import type { Message } from './links.js';
@@ -231,7 +232,7 @@ export class Schedule {
 
   #restartTimers(actor: number, overdue: readonly number[], index: number): void {
     const own = this.#actors[actor] as Tracked;
-    if (!this.#attempt.specs[actor]?.keepDeadlines && own.local?.expiry === undefined) {
+    if (!keepsDeadlines(this.#attempt.specs[actor] ?? {}) && own.local?.expiry === undefined) {
       own.timers = own.timers.map(({ micros }) => ({ setBy: index, micros }));
       return;
     }

@@ -81,6 +81,7 @@ export class Transitions {
       const isFull = node.local.isAbsent && roster.isFull(node.local.actor, state.nodes);
       for (const move of this.#moves.of(node, state.memory)[kind]) {
         if (isFull ? move.creation : move.isRefusal) continue;
+        if (move.needsDeadline !== undefined && !this.#allowsCrash(move, state)) continue;
         if (lost < 0 || lost === roster.ownerOf(move.actor) || !move.node?.isLost) list.push(move);
       }
     }
@@ -113,6 +114,15 @@ export class Transitions {
     const needsCheck =
       memory !== from.memory || this.#needsCheck(from.nodes[actor] as Node, transition);
     return (needsCheck ? this.#checkInvariant(to) : undefined) ?? this.#takeEchoes(from, to, trace);
+  }
+
+  /** A family's downtime can be seen only while one of its members keeps a deadline. */
+  #allowsCrash({ actor, needsDeadline }: Move, state: State): boolean {
+    const { attempt, nodes } = this.#parts;
+    const hasDeadline = state.nodes.some(({ local }) => {
+      return attempt.roster.ownerOf(local.actor) === actor && nodes.keepsDeadlines(local);
+    });
+    return hasDeadline === needsDeadline;
   }
 
   /** A persistent member stores its first two steps together, so no check sees the first one. */

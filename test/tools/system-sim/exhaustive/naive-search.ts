@@ -353,12 +353,13 @@ class NaiveRules {
 
   #restart(world: World, name: string): void {
     const { persist, keepDeadlines, isMember, states } = this.#planOf(name);
+    const hasDeadline = keepDeadlines && actorIn(world, name).timers.length > 0;
     if (!persist || actorIn(world, name).state < 0) {
       this.#reset(world, name);
       if (!isMember) this.#start(world, name);
     } else if (
       isMember &&
-      (keepDeadlines || this.#blueprint.expiry || states.some((it) => it.restored))
+      (hasDeadline || this.#blueprint.expiry || states.some((it) => it.restored))
     ) {
       actorIn(world, name).mode = 'stored';
     } else this.#restore(world, name);

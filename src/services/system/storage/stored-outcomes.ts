@@ -1,0 +1,65 @@
+/**
+ * Stores the outcome of a promise whose step has failed. Each later start repeats that step, so the
+ * promise, which may be a payment, does not run again.
+ */
+import { copyData } from '../../../../actors/copy-data.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import type { Outcome } from './records.js';
+import { type ActorState, encodeRecord, type Invoke, type StoredOutcome } from './records.js';
+
+/** A record keeps this much of the reason why it lacks an outcome. */
+const REASON_LENGTH_MAX = 500;
+
+/** Call this before the step, which may change the outcome in place and then throw. */
+export function copyOfOutcome(outcome: Outcome): StoredOutcome {
+  try {
+    return copyData(outcome);
+  } catch (error) {
+    return unstorable(error);
+  }
+}
+
+/**
+ * Returns the record of the state with these outcomes, or undefined if even their absence does not
+ * fit. The keys are positions in `state.invokes`, in the order in which the promises have settled.
+ * A start repeats the steps in the order of the record's invokes.
+ */
+export function recordWithOutcomes(
+  state: ActorState,
+  outcomes: ReadonlyMap<number, StoredOutcome>,
+  headerBytes: number,
+): Uint8Array | undefined {
+  const others = state.invokes.filter((_, at) => !outcomes.has(at));
+  const settled: Invoke[] = [];
+  const encodeWith = (invoke: Invoke): Uint8Array => {
+    const later = [...outcomes.keys()].slice(settled.length + 1);
+    const invokes = [...others, ...settled, invoke, ...later.map((at) => state.invokes[at])];
+    const record = encodeRecord({ ...state, invokes: invokes as Invoke[] }, headerBytes);
+    settled.push(invoke);
+    return record;
+  };
+  let record: Uint8Array | undefined;
+  try {
+    for (const [at, outcome] of outcomes) {
+      const invoke = state.invokes[at] as Invoke;
+      try {
+        record = encodeWith({ ...invoke, outcome });
+      } catch (error) {
+        record = encodeWith({ ...invoke, outcome: unstorable(error) });
+      }
+    }
+  } catch {
+    // The record is within a few bytes of its limit. The promise counts as interrupted by a crash.
+  }
+  return record;
+}
+
+/** The failure of each start that finds such an outcome, until the application retries. */
+export function unstorableError(id: string, reason: string): ConclaveError {
+  const problem = `the step for the outcome of the invoke '${id}' failed, and that outcome is lost`;
+  return new ConclaveError('STEP_FAILED', `${problem}: ${reason}. A retry runs the promise again`);
+}
+
+function unstorable(error: unknown): StoredOutcome {
+  return { unstorable: messageOf(error).slice(0, REASON_LENGTH_MAX) };
+}
