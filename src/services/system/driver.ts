@@ -199,10 +199,11 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   /**
    * One turn handles all such events that have arrived. Their sources run on this thread, so they
-   * cannot outpace the machine.
+   * cannot outpace the machine. A drain cuts off callbacks. A promise that it lets finish does not
+   * run again, so the machine must get that promise's events.
    */
-  postEvent(work: () => void): void {
-    if (this.#isDraining) return;
+  postEvent(work: () => void, sources: Iterable<Invoke>): void {
+    if (this.#isDraining && ![...sources].some((it) => this.running.get(it)?.isPromise)) return;
     if (this.#lateEvents === undefined) {
       const batch: (() => void)[] = [];
       this.post('events', '', () => {

@@ -7,12 +7,13 @@
  *   down. Each later start repeats the step.
  * - Any other failure stops the instance, and its driver has it restarted.
  */
-import type { AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
+import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import type { StepListener } from '../../../actors/define-actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Envelope, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { catalogOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemFamily } from './define.js';
 import type { MachineHost, PublishedState, RunningInvoke } from './host.js';
@@ -31,6 +32,7 @@ import {
   type StoredOutcome,
 } from './storage/records.js';
 import { copyOfOutcome, recordWithOutcomes, unstorableError } from './storage/stored-outcomes.js';
+import { isPromise } from './supported.js';
 
 /** Once the records of a batch are this large, subscribers skip to its last one. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -69,8 +71,8 @@ export interface InstanceDriver {
   readonly settled: Map<MachineInstance, Map<Invoke, StoredOutcome>>;
   /** Runs `work` in a turn, after the inputs that are in the mailbox now. */
   post(port: string, label: string, work: () => void): void;
-  /** Like `post`, for an event from a callback or a late `self.send()`. */
-  postEvent(work: () => void): void;
+  /** Like `post`, for a late event, which one of the invokes `sources` may have sent. */
+  postEvent(work: () => void, sources: Iterable<Invoke>): void;
   send(from: Address, to: Address, payload: Uint8Array): void;
   answer(delivery: Delivery, answer: 'handled' | 'finished'): void;
   /** Makes a call reject with the error. */
@@ -401,13 +403,15 @@ export class MachineInstance {
     const own = spec.persist ? copyData(invoke) : invoke;
     if (spec.persist) stepper.reviveSelf(own.input);
     const send = (given: AnyEventObject): void => {
-      this.#receiveLate(given, stepper, (event) => {
+      this.#receiveLate(given, stepper, [invoke], (event) => {
         if (stepper.isPending(invoke)) this.#handleLate(event);
         else if (!event.type?.startsWith('xstate.')) this.#reportStopped(invoke, event);
       });
     };
     const settle = (outcome: Outcome): void => {
-      const isKept = spec.persist === true && driver.running.get(invoke)?.isPromise === true;
+      // A promise whose function throws settles before it is in `running`.
+      const logic = catalogOf(spec.machine).get(invoke.src) as AnyActorLogic;
+      const isKept = spec.persist === true && isPromise(logic);
       if (isKept && this.#stepper === stepper) {
         getOrAdd(driver.settled, this, () => new Map()).set(invoke, copyOfOutcome(outcome));
       }
@@ -460,17 +464,21 @@ export class MachineInstance {
     this.#driver.host.checkLateSend(this.name);
     assertEvent(event);
     if (invoke !== undefined) this.#sendToInvoke(invoke, event);
-    else this.#receiveLate(event, stepper, (it) => this.#handleLate(withSender(it, this.name)));
+    else {
+      const handle = (it: AnyEventObject): void => this.#handleLate(withSender(it, this.name));
+      this.#receiveLate(event, stepper, stepper.checkpoint().invokes.keys(), handle);
+    }
   }
 
   /** The sender may change the event before a turn handles it, so the machine gets a copy. */
   #receiveLate(
     given: AnyEventObject,
     stepper: MachineStepper,
+    sources: Iterable<Invoke>,
     handle: (event: AnyEventObject) => void,
   ): void {
     const event = this.#driver.spec.persist ? copyData(plainEvent(given)) : plainEvent(given);
-    this.#driver.postEvent(() => this.#stepper === stepper && handle(event));
+    this.#driver.postEvent(() => this.#stepper === stepper && handle(event), sources);
   }
 
   #handleLate(event: AnyEventObject): void {

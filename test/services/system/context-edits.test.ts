@@ -61,11 +61,14 @@ test('new fields: an edit that also removes one needs migrate', async (t) => {
     const migrate = new Function(`return ${remedy.split('migrate: ')[1]}`)();
     t.equal(load(specOf({ balance: first }, { migrate }), old).context.balance, 500);
   }
+  const copying = ({ value, context }: any) => ({ value, context: { balance: 9, ...context } });
+  const renamed = load(specOf({ balance: 0 }, { migrate: copying }), wallet).record;
+  t.match(load(specOf({ cents: 0 }), renamed).problem, /rename/, "a rollback's value is stale");
   t.equal(load(specOf({ fees: 1 }, { migrate: same }), wallet).context.fees, 1);
   const removal = load(specOf({}), wallet);
   t.same([removal.context, removal.isUpgraded], [EARNED, false]);
   t.equal(load(specOf({ fees: 1 }), removal.record).context.fees, 1, 'two edits are no rename');
-  t.same(load(specOf({ note: '' }), wallet).context, EARNED, 'nothing is missing');
+  t.same(load(specOf({ cents: 0, note: '' }), wallet).context, EARNED, 'nothing is missing');
 });
 
 test('new fields: the migrate of an earlier deploy does not hide a rename', async (t) => {

@@ -121,6 +121,15 @@ for (const kind of ['named actor', 'member']) {
     t.equal(subject.retry().settle({ charge: { output: 1 } }).snapshot.context.kept, 1);
   });
 
+  test(`outcomes: a ${kind} stores no nested data of a rejection`, async (t) => {
+    const fields = { status: 402, config: { password: 'hunter2' } };
+    for (const error of [fields, [fields], Object.assign(new Error('declined'), fields)]) {
+      const subject = new Subject(kind, specOf({})).settle({ charge: { error } });
+      t.notOk(Buffer.concat(subject.host.records).includes('hunter2'));
+      t.equal([subject.start(specOf(FIXED)).snapshot.context.kept].flat()[0].status, 402);
+    }
+  });
+
   test(`outcomes: a ${kind} stores one as it was before the failed step`, async (t) => {
     const spoil = ({ event, context }: any) => {
       context.isSpoiled = true;
@@ -180,6 +189,9 @@ test('outcomes: a deploy drops one only if migrate lists its invoke in ended', a
       name,
     );
   }
+  const replacing = (it: any) => ({ ...it, inputs: { pay: 'new' }, ended: ['pay'] });
+  const { invokes } = load(specOf({ src: 'mail' }, {}, { migrate: replacing })).state;
+  t.same(invokes, [{ id: 'pay', src: 'mail', input: 'new' }]);
   const migrate = ({ value, context }: any) => ({
     value,
     context,

@@ -10,19 +10,24 @@ import { FOREVER, starterOf } from './module-project.js';
 const shopWith = (handlers: string) => `import { appendFileSync, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-const charge = fromPromise(async ({ input: { file, outcome }, signal }) => {
-  appendFileSync(file, 'x');
+const charge = fromPromise(({ input, signal }) => {
+  appendFileSync(input.file, 'x');
+  if (input.outcome === 'throws') throw new Error('no API key');
+  return respond(input, signal);
+});
+async function respond({ file, outcome, parent }, signal) {
   if (outcome === 'stray') void Promise.reject(new Error('the log server is down'));
   while (!existsSync(dirname(file) + '/answer')) await sleep(2, undefined, { signal });
   if (outcome === 'rejects') throw new Error('504');
+  parent.send({ type: 'receipt' });
   return { id: 7 };
-});
+}
 const machine = createMachine({
   id: 'order',
   initial: 'open',
   states: {
     open: { on: { pay: 'paying' } },
-    paying: { invoke: { src: 'charge', input: ({ event }) => ({ ...event }), ${handlers} } },
+    paying: { invoke: { src: 'charge', input: ({ event, self }) => ({ ...event, parent: self }), ${handlers} }, on: { receipt: { actions: assign({ hasReceipt: true }) } } },
     paid: {},
   },
 }, { actors: { charge } });
@@ -56,7 +61,7 @@ function shopOf(t: Test) {
       return Promise.all(
         ends.map((end) =>
           end.then(
-            (it: any) => it.context.id,
+            ({ context }: any) => context.hasReceipt && context.id,
             (it: any) => it.code,
           ),
         ),
@@ -105,6 +110,13 @@ test('only retry, or the restart of a named actor, repeats an unhandled rejectio
   await second.restart('single');
   await second.families.order.get('A').retry(FOREVER);
   t.same([await ends(second), charges()], [FAILED, [2, 2]]);
+});
+
+test('a promise whose function throws at once also runs once', async (t) => {
+  const { start, pay, ends, charges } = shopOf(t);
+  const system = await start('fixed');
+  await pay(system, 'throws');
+  t.same([await ends(system), charges()], [FAILED, [1, 1]]);
 });
 
 test('close lets a payment finish, and an unhandled rejection restarts nothing', async (t) => {

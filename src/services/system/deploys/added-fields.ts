@@ -8,7 +8,8 @@ export class FieldEdit {
   /** The list for the new record. */
   readonly fields: string | undefined;
   readonly #initial: Record<string, unknown>;
-  /** The fields of the initial context that wrote the record, if the record lists them. */
+  readonly #isUnchanged: boolean;
+  /** The initial fields of the code that wrote the record, if it lists them, and they differ. */
   readonly #earlier: readonly string[] | undefined;
 
   /**
@@ -27,8 +28,9 @@ export class FieldEdit {
       this.fields = record.fields;
     }
     this.#initial = hasFields(initial) ? initial : {};
-    if (record.fields === this.fields) this.#earlier = Object.keys(this.#initial);
-    else this.#earlier = record.fields === undefined ? undefined : fieldsInList(record.fields);
+    this.#isUnchanged = record.fields === this.fields;
+    if (!this.#isUnchanged && record.fields !== undefined)
+      this.#earlier = fieldsInList(record.fields);
   }
 
   /** The initial fields that the context lacks. */
@@ -39,17 +41,20 @@ export class FieldEdit {
 
   /** Like `missingIn`, without the fields that the actor has had and has deleted itself. */
   addedTo(context: unknown): string[] {
+    if (this.#isUnchanged) return [];
     return this.missingIn(context).filter((it) => !this.#earlier?.includes(it));
   }
 
-  /** Returns the two sides of a possible rename, if the edit both adds and removes fields. */
+  /**
+   * Returns the two sides of a possible rename, if the edit both adds and removes fields. A context
+   * that has a gained field may have a stale value in it, as after the rollback of a rename.
+   */
   renameIn(context: unknown): { readonly from: string[]; readonly to: string[] } | undefined {
-    const to = this.addedTo(context);
-    if (to.length === 0) return undefined;
-    const from = (this.#earlier ?? []).filter((it) => {
-      return !Object.hasOwn(this.#initial, it) && Object.hasOwn(context as object, it);
-    });
-    return from.length > 0 ? { from, to } : undefined;
+    const earlier = this.#earlier;
+    if (earlier === undefined || !hasFields(context)) return undefined;
+    const from = earlier.filter((it) => !Object.hasOwn(this.#initial, it) && it in context);
+    const to = Object.keys(this.#initial).filter((it) => !earlier.includes(it));
+    return from.length > 0 && to.length > 0 ? { from, to } : undefined;
   }
 
   /** Whether the field has a value at first. Otherwise it reads the same when it is missing. */

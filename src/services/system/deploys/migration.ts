@@ -203,9 +203,13 @@ function withInvokes(
     if (work.hasInvoke(declared)) {
       const pending = record.invokes.find((it) => it.id === id);
       if (pending) invokes.push(input === undefined ? pending : { ...pending, input });
-    } else if (ended.includes(id)) continue;
-    else if (input !== undefined) invokes.push({ id, src: String(declared.src), input });
-    else {
+      continue;
+    }
+    // If a new invoke has the id of a stored outcome, `ended` may stand for that outcome alone.
+    const replacesOutcome = record.invokes.some((it) => it.id === id && it.outcome);
+    if (input !== undefined && (replacesOutcome || !ended.includes(id))) {
+      invokes.push({ id, src: String(declared.src), input });
+    } else if (!ended.includes(id)) {
       const problem = `migrate does not say whether the new invoke '${id}' should start`;
       const start = `inputs: { '${id}': INPUT } to start it (null for no input)`;
       return { problem, remedy: `Make it return ${start}, or ended: ['${id}']` };

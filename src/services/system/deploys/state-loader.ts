@@ -159,7 +159,8 @@ export class StateLoader {
     // The record's own code had this `migrate` and this version, so nothing shows that it is for
     // this edit. Filling in the new field would hide the stored value of a renamed one.
     const mayBeStale = record.isBinding && record.version === machine.version;
-    const misfit = mayBeStale ? misfitOfFields(stored, context) : undefined;
+    const isUnconverted = mayBeStale && stored.edit?.addedTo(context).length;
+    const misfit = isUnconverted ? misfitOfFields(stored, context) : undefined;
     if (misfit !== undefined) {
       const remedy = "Make migrate set the new fields or omit the old ones, or change 'version'";
       return { problem: `${misfit.problem}, and migrate converts neither`, remedy };
@@ -263,11 +264,10 @@ function misfitOfFields({ edit }: Stored, context: unknown): Misfit | undefined 
   const { from, to } = edit?.renameIn(context) ?? {};
   if (from === undefined || to === undefined) return undefined;
   const problem = `the initial context has lost ${quoted(from)} and gained ${quoted(to)}`;
-  const renamed = `${JSON.stringify(to[0])}: context[${JSON.stringify(from[0])}]`;
-  return needsMigrate(
-    `${problem}, which may be a rename`,
-    `value, context: { ${renamed}, ...context }`,
-  );
+  const [old, renamed] = [from, to].map(([field]) => JSON.stringify(field));
+  const given = `value, context: { ${old}: stored, ...rest }`;
+  const result = `value, context: { ...rest, ${renamed}: stored }`;
+  return needsMigrate(`${problem}, which may be a rename`, result, given);
 }
 
 /**

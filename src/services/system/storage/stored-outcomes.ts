@@ -13,7 +13,7 @@ const REASON_LENGTH_MAX = 500;
 /** Call this before the step, which may change the outcome in place and then throw. */
 export function copyOfOutcome(outcome: Outcome): StoredOutcome {
   try {
-    return copyData(outcome);
+    return 'error' in outcome ? { error: copyOfRejection(outcome.error) } : copyData(outcome);
   } catch (error) {
     return unstorable(error);
   }
@@ -58,6 +58,14 @@ export function recordWithOutcomes(
 export function unstorableError(id: string, reason: string): ConclaveError {
   const problem = `the step for the outcome of the invoke '${id}' failed, and that outcome is lost`;
   return new ConclaveError('STEP_FAILED', `${problem}: ${reason}. A retry runs the promise again`);
+}
+
+/** An object that stands for an error may hold a request too, so it keeps as little as an error. */
+function copyOfRejection(error: unknown): unknown {
+  if (Array.isArray(error)) return error.map(copyOfRejection);
+  if (typeof error !== 'object' || error === null || error instanceof Error) return error;
+  const isPrimitive = (it: unknown): boolean => Object(it) !== it && typeof it !== 'symbol';
+  return Object.fromEntries(Object.entries(error).filter(([, it]) => isPrimitive(it)));
 }
 
 function unstorable(error: unknown): StoredOutcome {
