@@ -2,6 +2,7 @@
 import { BadOutputError } from './attempt-errors.js';
 
 const QUOTED_UNITS_MAX = 120;
+const DECIMAL = /^[+-]?(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 
 /** Converts a string or number to a string. Other types are not valid as keys or values. */
 export function textOrUndefined(value: unknown): string | undefined {
@@ -10,13 +11,26 @@ export function textOrUndefined(value: unknown): string | undefined {
 }
 
 /**
- * Returns the value of an integer, or of a string that spells one. `Number` alone would also turn
- * `null`, a boolean, an array or a blank string into an integer.
+ * Returns the value of an integer, or of a string that spells one in decimal. `Number` alone would
+ * also accept `null`, a boolean, an array, a blank string or '0x10', and round '1e-400' to 0.
  */
 export function integerOrUndefined(value: unknown): number | undefined {
   if (typeof value === 'number') return Number.isInteger(value) ? value : undefined;
-  const isNumeric = typeof value === 'bigint' || (typeof value === 'string' && value.trim() !== '');
-  return isNumeric ? integerOrUndefined(Number(value)) : undefined;
+  if (typeof value !== 'string' && typeof value !== 'bigint') return undefined;
+  const number = Number(value);
+  if (!Number.isSafeInteger(number)) return undefined;
+  // The comparison spares a plain count, such as '1', the regular expression.
+  const isExact = typeof value === 'bigint' || `${number}` === value || spellsInteger(value);
+  return isExact ? number : undefined;
+}
+
+/** Whether the text is a decimal number that has only zeros after its point, as '1.50e1' has. */
+function spellsInteger(text: string): boolean {
+  const match = DECIMAL.exec(text.trim());
+  if (match === null) return false;
+  const [, whole = '', fraction = '', exponent = '0'] = match;
+  const point = Math.max(0, whole.length + Number(exponent));
+  return !/[1-9]/.test((whole + fraction).slice(point));
 }
 
 /** Completes the phrase "a value that is …". */

@@ -100,14 +100,15 @@ test('map output: a sum adds integers and strings that spell one, and nothing el
     return spillingJob(t, changes).run({ map, combine: 'sum' });
   };
   for (const changes of [{}, { skipBadRecords: true }]) {
-    for (const value of [-70, -70n, '-70', ' -070\r', '-70.00', '-7e1']) {
+    for (const value of [-70, -70n, '-70', ' -070\r', '-70.00', '-7e1', '-.7E+2', '-700e-1']) {
       t.same((await sumOf(value, changes)).lines, ['k -70'], inspect(value));
     }
   }
   const blanks = ['', ' ', '\r', '\u00a0', null, undefined];
   const objects = [[], [7], new Date(7), Buffer.from('7'), Object(7)];
   const others = [true, false, Symbol('7'), 1.5, '1.5', '7 kg', Number.NaN, 'Infinity', 2 ** 52];
-  for (const value of [...blanks, ...objects, ...others]) {
+  const texts = ['0x10', '0b1', '0o7', '1e-400', '1.00000000000000001', '10000000000000001e-16'];
+  for (const value of [...blanks, ...objects, ...others, ...texts]) {
     await t.rejects(sumOf(value, {}), { message: /"k".* must be an integer/ }, inspect(value));
   }
 });
