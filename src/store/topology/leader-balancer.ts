@@ -17,8 +17,11 @@ export interface BalancerHost {
   readonly isDead: (node: string) => boolean;
   /** The servers that this server cannot reach. */
   unreachable(): readonly string[];
-  /** Asks each connected peer. */
-  askPeers(): readonly Promise<TakeoverLimits>[];
+  /**
+   * Asks each connected peer. A server that is bootstrapping, or has another cluster id, answers
+   * with its introduction, which has neither field.
+   */
+  askPeers(): readonly Promise<Partial<TakeoverLimits>>[];
   /** Transfers a leadership. Never rejects. */
   transfer(from: string, to: string): Promise<void>;
 }
@@ -50,8 +53,8 @@ export class LeaderBalancer {
     if (nextTakeover(view) === undefined) return mayTakeOver(view, host.isDead);
     const peers = await Promise.all(host.askPeers()).catch(() => undefined);
     if (peers === undefined) return true;
-    const pinned = [this.limits, ...peers].flatMap((it) => it.pinned);
-    const down = view.down.filter((name) => peers.every((it) => it.unreachable.includes(name)));
+    const pinned = [this.limits, ...peers].flatMap((it) => it.pinned ?? []);
+    const down = view.down.filter((name) => peers.every((it) => it.unreachable?.includes(name)));
     const next = nextTakeover({ ...view, pinned, down });
     if (next !== undefined) await host.transfer(next.from, next.to);
     // A peer may notice a failure later than this server, so its disagreement ends no checks.

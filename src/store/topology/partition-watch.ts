@@ -39,8 +39,12 @@ export interface PartitionWatchOptions {
   readonly dataGroups: () => readonly GroupId[];
   /** Resolves with the groups that have no reachable leader at this moment. */
   readonly findLeaderless: () => Promise<readonly GroupId[]>;
-  /** Resolves with the result of `findLeaderless` on each other server that answers. */
-  readonly askPeers: () => Promise<readonly (readonly GroupId[])[]>;
+  /**
+   * Resolves with the result of `findLeaderless` on each other server that answers. The result is
+   * undefined for a server that is bootstrapping, or has another cluster id, because that server
+   * answers with its introduction. It serves no group of this cluster.
+   */
+  readonly askPeers: () => Promise<readonly (readonly GroupId[] | undefined)[]>;
   /** The maximum election timeout. */
   readonly electionMs: number;
   /** Called when the availability changes, and repeatedly while the server is cut off. */
@@ -109,7 +113,8 @@ export class PartitionWatch {
     const { count, awayCount } = this.#options.servers();
     // The majority on the other side of a partition cannot be asked.
     if (2 * awayCount > count) return true;
-    const peers = (await this.#options.askPeers()).map(withoutController);
+    const answers = await this.#options.askPeers();
+    const peers = answers.filter((it) => Array.isArray(it)).map(withoutController);
     return peers.some((it) => it.length < lacking.length && it.every((g) => lacking.includes(g)));
   }
 }

@@ -473,13 +473,14 @@ export class Peers {
     return leaderlessGroups({ groups: allGroups(this.#layout), replicas: this.#store.replicas });
   }
 
-  #askConnected<Answer>(type: string): readonly Promise<Answer>[] {
+  /** A server that is bootstrapping, or has another cluster id, answers with its introduction. */
+  #askConnected<Answer>(type: string): readonly Promise<Partial<Answer>>[] {
     const { cluster, certificates } = this.#member;
     const addresses = [...this.#connected].flatMap((name) => this.#dialled.get(name) ?? []);
     return addresses.map((it) => askPeer(certificates, it, { type, cluster }) as Promise<Answer>);
   }
 
-  async #askForLeaderless(): Promise<readonly (readonly GroupId[])[]> {
+  async #askForLeaderless(): Promise<readonly (readonly GroupId[] | undefined)[]> {
     const asked = this.#askConnected<{ readonly [LEADERLESS]: readonly GroupId[] }>(LEADERLESS);
     const answers = await Promise.allSettled(asked);
     return answers.flatMap((it) => (it.status === 'rejected' ? [] : [it.value[LEADERLESS]]));

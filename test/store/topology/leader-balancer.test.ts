@@ -16,7 +16,8 @@ const serverOf = (node: string): string => node.charAt(0);
 class Cluster {
   staying: readonly string[];
   reaches = (_from: string, _to: string): boolean => true;
-  answerOf = async (server: string): Promise<TakeoverLimits> => this.balancer(server).limits;
+  answerOf = async (server: string): Promise<Partial<TakeoverLimits>> =>
+    this.balancer(server).limits;
   readonly #servers: readonly string[];
   readonly #groups: { nodes: string[]; leader: string; term: number }[];
   readonly #balancers: readonly LeaderBalancer[];
@@ -132,6 +133,17 @@ test('balancer: a partial partition moves no leader out of the reach of a server
   cluster.reaches = (from, to) => !['ac', 'ca'].includes(from + to);
   await cluster.settle();
   t.equal(cluster.leaders, 'bbb');
+});
+
+test('balancer: a peer that answers with its introduction confirms no failure', async (t) => {
+  const cluster = new Cluster('abc', 'bbb');
+  cluster.answerOf = async () => ({});
+  cluster.reaches = (from, to) => !['ac', 'ca'].includes(from + to);
+  await cluster.settle();
+  t.equal(cluster.leaders, 'bbb');
+  cluster.reaches = () => true;
+  t.ok(await cluster.settle());
+  t.same(cluster.counts, [1, 1, 1]);
 });
 
 test("balancer: an operator's leader stays until the group's next election", async (t) => {

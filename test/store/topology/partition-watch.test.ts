@@ -7,7 +7,7 @@ interface Situation {
   /** The leaderless groups at a time. The data groups are 1 to 3. */
   readonly leaderless: (ms: number) => readonly number[];
   /** The leaderless groups of each peer. */
-  readonly peers?: (ms: number) => readonly (readonly number[])[];
+  readonly peers?: (ms: number) => readonly (readonly number[] | undefined)[];
 }
 
 /** The reports within 20 s, with their times. */
@@ -50,6 +50,10 @@ test('partition watch: a server keeps its clients unless another may serve more'
   t.equal(await firstReport([1, 2], [3]), '3000 [1,2]', 'the peer lacks another group');
   t.equal(await firstReport([1, 2], [0, 2]), '3000 [1,2] cut off');
   t.equal(await firstReport([1], [1], 3), '3000 [1] cut off', 'the majority is out of reach');
+});
+
+test('partition watch: a peer that answers with its introduction serves no group', async (t) => {
+  t.same(await reportsIn({ leaderless: () => [1], peers: () => [undefined, [1]] }), ['3000 [1]']);
 });
 
 test('partition watch: a server notices when a peer starts to serve a group again', async (t) => {
