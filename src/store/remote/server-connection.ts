@@ -37,7 +37,7 @@ const SILENT_TICKS_MAX = 6;
 const STALLED_TICKS = 2;
 /** A server waits 12 s for a silent client, so more frequent pings would only cost it CPU. */
 const PING_INTERVAL_MS = 2_000;
-const CLOSED = 'it closed the connection; it may be starting, or run an older release';
+const CLOSED = 'it closed the connection; it may be starting or stopping';
 const OTHER_PROTOCOL =
   'it did not answer as a peer port: use the --peer-port (6370 by default) of a server with ' +
   '--store or --durable, and pass certs if it has certificates';
