@@ -87,6 +87,13 @@ export interface ActorSystemOptions {
    * @internal
    */
   readonly storesRequests?: boolean;
+  /**
+   * Called with the absolute path of the locked data directory, before its version rises and before
+   * any peer connects. It throws to refuse the start.
+   *
+   * @internal
+   */
+  readonly checkDataDir?: (path: string) => void;
   /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
   readonly signal?: AbortSignal;
 }

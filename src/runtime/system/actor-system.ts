@@ -134,6 +134,7 @@ export class ActorSystem {
     const { dataDir } = options;
     const data = dataDir === undefined ? undefined : await DataDirectory.open(dataDir);
     try {
+      if (data !== undefined) options.checkDataDir?.(data.path);
       const system = new ActorSystem(options, data);
       await system.#servers?.open(system);
       // An actor's thread blocks during a sync, so it cannot detect a pause of the process. This
@@ -220,6 +221,15 @@ export class ActorSystem {
    */
   get storedVersion(): number {
     return this.#data?.version ?? CLUSTER_VERSION;
+  }
+
+  /**
+   * See `DataDirectory.finishRaise`.
+   *
+   * @internal
+   */
+  finishRaise(): void {
+    this.#data?.finishRaise();
   }
 
   /** Whether the formats of this release may be used. Once true, it stays true. */

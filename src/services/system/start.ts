@@ -67,8 +67,6 @@ interface OpenSystem extends HostedSystem {
   readonly definition: SystemDefinition;
   readonly system: ActorSystem;
   readonly backups: Backups;
-  /** An absolute path. */
-  readonly dataDir: string | undefined;
 }
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
@@ -95,22 +93,27 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   if (typeof options.dataDir === 'string') adoptBackup(resolve(options.dataDir));
+  const readers = persistentOf(definition, placements);
+  let skipped: readonly string[] = [];
   const system = await ActorSystem.start({
     ...Object.fromEntries(Object.entries(options).filter(([name]) => name in SYSTEM_OPTIONS)),
     namesMax,
     eventObserver,
     storesRequests: true,
+    checkDataDir: (path) => {
+      skipped = checkStoredState(path, [...readers.keys()], options);
+    },
   });
   try {
     const counters = sharedCounters(SYSTEM_COUNTERS.length);
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir);
     monitor = healthMonitorOf(system.network, placements);
     const names = threadNames(definition, system.addressOf(''));
-    const backups = new Backups({ system, dataDir, readers: persistentOf(definition, placements) });
-    const opened = { definition, system, names, placements, monitor, backups, counters, dataDir };
+    const backups = new Backups({ system, dataDir, readers });
+    const opened = { definition, system, names, placements, monitor, backups, counters };
     const running = runningSystem(opened);
     await options.beforeStart?.(system);
-    checkDataDir(opened, options);
+    warnOfSkippedState(system, skipped);
     await spawnAll(opened, url, options);
     return running;
   } catch (error) {
@@ -138,12 +141,7 @@ function persistentOf(
   return new Map(persistent.map(([name, { reader }]) => [name, reader]));
 }
 
-/** Throws if stored state is incomplete or unclaimed, and warns of state that is skipped. */
-function checkDataDir(opened: OpenSystem, options: SystemOptions): void {
-  const { definition, system, placements, dataDir } = opened;
-  if (dataDir === undefined) return;
-  const used = [...persistentOf(definition, placements).keys()];
-  const names = checkStoredState(dataDir, used, options);
+function warnOfSkippedState(system: ActorSystem, names: readonly string[]): void {
   if (names.length === 0) return;
   const message = `skipped the stored state of ${listOf(names)}, which the module does not load`;
   system.warn(UNUSED_STATE_EVENT, message, { names });

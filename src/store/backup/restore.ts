@@ -122,6 +122,7 @@ async function savePending(
   let isRefused = false;
   try {
     assertUnused(dataDir);
+    directory.finishRaise();
     removeLeftovers(dataDir);
     const target = join(dataDir, BACKUP_FILE);
     // This placeholder keeps a server from starting an empty store after a crash.

@@ -103,6 +103,8 @@ export async function bootstrap(given: BootstrapOptions): Promise<FoundCluster> 
     await rebuildMemberFiles(given, [...places.keys()]);
     assertUsable(given);
     const known = readClusterFile(given.dataDir);
+    // A new member has the newest version. A member whose files were rebuilt keeps its version.
+    if (known === undefined) data.finishRaise();
     if (known?.isMember !== true) return await new Bootstrap(given, places, known).run();
     assertHasIdentityFile(given.dataDir);
     const { advertise: text, peerPort = PEER_PORT } = given;

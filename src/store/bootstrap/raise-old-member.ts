@@ -18,6 +18,7 @@ import { askPeer } from '../identity/ask-peer.js';
 import { readStoreLayout } from '../topology/sharded-layout.js';
 import { readClusterFile } from './cluster-file.js';
 import { introductionIn, versionOf, WHO } from './introduction.js';
+import { hasLostClusterFile } from './rebuild-member-files.js';
 
 /** Long enough to skip one dead IP address of a host name and reach a distant server. */
 const ASK_MS = 4_000;
@@ -51,7 +52,7 @@ export function raiseOldMember(
   assertOptions: () => void,
 ): Promise<void> {
   const { dataDir, signal, warn } = options;
-  return raiseMemberDirectory(dataDir, async (version) => {
+  return raiseMemberDirectory(dataDir, hasLostClusterFile, async (version) => {
     unlessLost(assertOptions);
     let reported = '';
     for (let round = 1; ; round++) {

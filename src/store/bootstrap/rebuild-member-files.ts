@@ -110,6 +110,11 @@ export async function rebuildMemberFiles(
   }
 }
 
+/** Whether the other files show that the directory had a `cluster.json`, which is now lost. */
+export function hasLostClusterFile(dataDir: string): boolean {
+  return lostFilesIn(dataDir).has(CLUSTER_FILE);
+}
+
 /** The errors by file name. A file that a first start has not written yet is not lost. */
 function lostFilesIn(dataDir: string): ReadonlyMap<string, ConclaveError> {
   const lost = new Map<string, ConclaveError>();

@@ -7,7 +7,8 @@
  */
 
 import { EventEmitter } from 'node:events';
-import { resolve as resolvePath } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve as resolvePath } from 'node:path';
 import type { MessagePort } from 'node:worker_threads';
 import type { Envelope, Micros } from '../../../actors/ports.js';
 import {
@@ -52,6 +53,7 @@ import {
   unixMs,
 } from '../../runtime/support/timers.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
+import { BACKUP_FILE } from '../backup/pending-restore.js';
 import { RsmEndpoint } from '../clients/rsm-endpoint.js';
 import type { EventName, LogEvent } from '../telemetry/events.js';
 import { CapacityMonitor, type CapacityMonitorOptions } from './capacity.js';
@@ -253,6 +255,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       fsync,
     });
     try {
+      // Opening the layout installs a pending restore, in the formats of this release.
+      if (dataDir !== undefined && existsSync(join(dataDir, BACKUP_FILE))) system.finishRaise();
       made = new Replicas(system, await openLayout(), given);
       if (dataDir !== undefined) {
         const { warn: log, rsm } = made;

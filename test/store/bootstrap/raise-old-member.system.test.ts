@@ -1,11 +1,12 @@
 /** A member below cluster version 6 is raised at its start, but never while an old peer runs. */
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { CLUSTER_VERSION, RUNNING_VERSION_MIN } from '../../../actors/cluster-version.js';
 import { ActorSystem, startStore } from '../../../src/entry/lazy.js';
 import { Certificates } from '../../../src/runtime/gateway/certificates.js';
+import { IdentityFile } from '../../../src/runtime/gateway/identity-file.js';
 import { parsePlace } from '../../../src/runtime/gateway/place.js';
 import type { Answerer } from '../../../src/runtime/gateway/questions.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
@@ -14,10 +15,12 @@ import {
   VERSION_FILE,
 } from '../../../src/runtime/storage/directory/data-directory.js';
 import { readLogIdentity } from '../../../src/runtime/storage/disk/disk-log-identity.js';
+import { bootstrap } from '../../../src/store/bootstrap/bootstrap.js';
 import { openBootstrapListener } from '../../../src/store/bootstrap/bootstrap-listener.js';
 import { writeClusterFile } from '../../../src/store/bootstrap/cluster-file.js';
 import { introductionOf } from '../../../src/store/bootstrap/introduction.js';
 import { raiseOldMember } from '../../../src/store/bootstrap/raise-old-member.js';
+import { sizeOf } from '../../../src/store/topology/sharded-layout.js';
 import { Authority, NO_OPENSSL } from '../../runtime/gateway/certificates.js';
 import { until } from '../../until.js';
 import { freePorts } from './fleet.js';
@@ -86,6 +89,19 @@ test('old member: the start is refused, without a change, while an old peer runs
   t.same(contentsOf(dataDir), before);
 });
 
+test('old member: a member that has lost its files still asks its peers', async (t) => {
+  const { dataDir, a, b, raise } = await oldMember(t);
+  new IdentityFile(dataDir, 'a').know('b', { id: 'b', life: 1 });
+  rmSync(join(dataDir, 'cluster.json'));
+  const stop = await peerAt(t, b, memberWith(4));
+  await t.rejects(raise([a, b]), { code: 'REFUSED' });
+  t.equal(supportedVersionOf(dataDir), 4);
+  stop();
+  await raise([a, b]);
+  t.equal(supportedVersionOf(dataDir), RUNNING_VERSION_MIN);
+  t.ok(readLogIdentity(join(dataDir, 'actors', 'c1')));
+});
+
 test('old member: wrong options, and a start without join, change nothing', async (t) => {
   const { dataDir, a } = await oldMember(t);
   const before = contentsOf(dataDir);
@@ -149,24 +165,54 @@ test('old member: a wrong certificate hides no peer', { skip: NO_OPENSSL }, asyn
   t.equal(supportedVersionOf(dataDir), 4);
 });
 
-test('old member: members start together or late, and then finish the upgrade', async (t) => {
+/** Three stopped servers that hold one key. */
+async function stoppedCluster(t: Test) {
   const root = t.testdir();
   const ports = await freePorts(3);
   const dataDirs = ports.map((port) => join(root, `${port}`));
+  const optionsOf = (at: number) => ({
+    dataDir: dataDirs[at] as string,
+    peerPort: ports[at] as number,
+    join: ports.map((port) => `127.0.0.1:${port}`),
+  });
   const start = async (at: number) => {
-    const list = ports.map((port) => `127.0.0.1:${port}`);
-    const own = { dataDir: dataDirs[at] as string, peerPort: ports[at] as number };
-    const store = await startStore({ ...own, join: list });
+    const store = await startStore(optionsOf(at));
     t.teardown(() => store.close());
     return store;
   };
   const first = await Promise.all([start(0), start(1), start(2)]);
   await first[0].clerk().put('k', 'v');
   await Promise.all(first.map((it) => it.close()));
+  return { dataDirs, optionsOf, start };
+}
+
+test('old member: members start together or late, and then finish the upgrade', async (t) => {
+  const { dataDirs, start } = await stoppedCluster(t);
   for (const dataDir of dataDirs) setVersion(dataDir, 5);
   const [store] = await Promise.all([start(0), start(1)]);
   t.equal(await store.clerk().get('k'), 'v');
   t.same(dataDirs.map(supportedVersionOf), [RUNNING_VERSION_MIN, RUNNING_VERSION_MIN, 5]);
   await start(2);
+  await until(() => dataDirs.every((it) => supportedVersionOf(it) === CLUSTER_VERSION));
+});
+
+test('old member: a member that rebuilds its files keeps the version of its cluster', async (t) => {
+  const { dataDirs, optionsOf, start } = await stoppedCluster(t);
+  for (const dataDir of dataDirs) setVersion(dataDir, RUNNING_VERSION_MIN);
+  await Promise.all([start(0), start(1)]);
+  const dataDir = dataDirs[2] as string;
+  const layout = join(dataDir, 'shards.json');
+  for (const loseLayout of [() => rmSync(layout), () => writeFileSync(layout, '{"vers')]) {
+    rmSync(join(dataDir, 'cluster.json'));
+    loseLayout();
+    // The cluster cannot finish its upgrade, because this server stops before it connects.
+    const rest = { wishes: sizeOf({}), sessionTtlMicros: 1, signal: undefined, warn: () => {} };
+    await bootstrap({ ...optionsOf(2), ...rest });
+    t.same(
+      dataDirs.map(supportedVersionOf),
+      dataDirs.map(() => RUNNING_VERSION_MIN),
+    );
+  }
+  t.equal(await (await start(2)).clerk().get('k'), 'v');
   await until(() => dataDirs.every((it) => supportedVersionOf(it) === CLUSTER_VERSION));
 });
