@@ -136,7 +136,7 @@ const NOT_SIMULATED = `
 
 /** Units, ranges of identifiers, and constants of formats and of arithmetic. */
 const NOT_LIMITS = `
-  actors/cluster-version.ts CLUSTER_VERSION_MIN
+  actors/cluster-version.ts RUNNING_VERSION_MIN
   actors/codec/small-lists.ts ITEMS_MAX
   actors/rsm/sessions.ts SECRET_SESSIONS
   actors/rsm/wire.ts HEADS_BYTES_MAX

@@ -4,6 +4,7 @@
  */
 import type { AnyStateMachine, AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import type { Chart } from '../../../machines/chart.js';
+import { transitionsOf } from '../xstate/transitions.js';
 import { conditionText } from './labels.js';
 import type {
   Call,
@@ -55,11 +56,6 @@ export function chartModel(
 export function isMachine(value: unknown): value is AnyStateMachine {
   const { root, getInitialSnapshot } = (value ?? {}) as Partial<AnyStateMachine>;
   return typeof getInitialSnapshot === 'function' && root?.transitions instanceof Map;
-}
-
-/** Lists a state's transitions in the order of `StateModel.transitions`. */
-export function transitionsOf(node: AnyStateNode): AnyTransitionDefinition[] {
-  return [...(node.always ?? []), ...[...node.transitions.values()].flat()];
 }
 
 function stateModel(node: AnyStateNode, key: string): StateModel {

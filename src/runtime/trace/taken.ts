@@ -1,7 +1,7 @@
 /** Finds the transitions that a step took, from the microsteps that a user's machine reports. */
 import type { AnyMachineSnapshot, AnyStateNode, AnyTransitionDefinition } from 'xstate';
-import { transitionsOf } from '../chart-model/extract.js';
 import { pathOf } from '../chart-model/paths.js';
+import { transitionsOf } from '../xstate/transitions.js';
 import type { TakenTransitions } from './record.js';
 
 /** A longer step keeps its first microsteps, because a line of a trace has a limit. */

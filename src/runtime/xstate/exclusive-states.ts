@@ -4,9 +4,9 @@
  * turned parallel regions into alternatives, and XState would then run both without an error.
  */
 import type { AnyMachineSnapshot, AnyStateMachine, AnyStateNode, StateValue } from 'xstate';
-import { transitionsOf } from '../chart-model/extract.js';
 import { nodesOf } from './internals.js';
 import { activeStatesOf, type SnapshotData } from './snapshots.js';
+import { transitionsOf } from './transitions.js';
 
 /** Whether the value names two children of a state that is not parallel. */
 export function hasExclusiveStates(

@@ -171,7 +171,7 @@ export class MachineInstance {
     for (const invoke of stage.stepper.state.invokes) {
       const failure = stage.stepper.isPending(invoke) && this.#repeatOutcome(invoke, { isRetry });
       if (!failure) continue;
-      this.#crashOn({ error: failure.error, isFinal: true });
+      this.#crashOn({ ...failure, isFinal: true });
       return;
     }
     for (const input of restartInputs(stage.stepper, this.#driver)) {

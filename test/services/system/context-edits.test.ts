@@ -59,7 +59,10 @@ test('new fields: an edit that also removes one needs migrate', async (t) => {
     const { problem, remedy } = load(specOf({ balance: first }), old);
     t.match(problem, /has lost 'cents' and gained 'balance', which may be a rename/);
     const migrate = new Function(`return ${remedy.split('migrate: ')[1]}`)();
-    t.equal(load(specOf({ balance: first }, { migrate }), old).context.balance, 500);
+    const { record, context } = load(specOf({ balance: first }, { migrate }), old);
+    t.same(context, { note: EARNED.note, balance: 500 });
+    const later = load(specOf({ balance: first }, { migrate, version: '2' }), record);
+    t.same(later.context, context, 'a later deploy runs the suggested migrate again');
   }
   const copying = ({ value, context }: any) => ({ value, context: { balance: 9, ...context } });
   const renamed = load(specOf({ balance: 0 }, { migrate: copying }), wallet).record;
@@ -71,12 +74,14 @@ test('new fields: an edit that also removes one needs migrate', async (t) => {
   t.same(load(specOf({ cents: 0, note: '' }), wallet).context, EARNED, 'nothing is missing');
 });
 
-test('new fields: the migrate of an earlier deploy does not hide a rename', async (t) => {
+test('new fields: a migrate for another edit does not hide a rename', async (t) => {
   const record = recordOf(specOf({ cents: 0 }, { migrate: same }));
   t.match(load(specOf({ balance: 0 }, { migrate: same }), record).problem, /converts neither/);
   const migrate = ({ value, context }: any) => ({ value, context: { balance: context.cents } });
   t.same(load(specOf({ balance: 0 }, { migrate }), record).context, { balance: 500 });
   t.ok(load(specOf({ balance: 0 }, { migrate: same, version: '2' }), record).state);
+  const machine = createMachine({ id: 'renamed', context: { balance: 0 } });
+  t.match(load({ machine, persist: true, migrate: same }, wallet).problem, /converts neither/);
 });
 
 test('new fields: unchanged code loads its records as they are', async (t) => {

@@ -164,6 +164,20 @@ for (const kind of ['named actor', 'member']) {
   });
 }
 
+test("outcomes: a member's failure names the repair", async (t) => {
+  const cases = [
+    [BROKEN, { output: 1 }, /'pay' is stored, .* Deploy a fix for its onDone$/],
+    [BROKEN, { error: 1 }, /Deploy a fix for its onError$/],
+    [{}, { error: 1 }, /No onError handles the rejection of the invoke 'pay'.* retry\(\)/],
+    [FIXED, { output: fail }, /'pay' is lost.* retry\(\)/],
+  ] as const;
+  for (const [handlers, charge, message] of cases) {
+    const subject = new Subject('member', specOf(handlers)).settle({ charge });
+    t.match(subject.host.published.at(-1), { message });
+    t.match(subject.start().host.published.at(-1), { message });
+  }
+});
+
 test('outcomes: a deploy drops one only if migrate lists its invoke in ended', async (t) => {
   const { host } = new Subject('named actor', specOf(BROKEN)).settle({ charge: { output: 1 } });
   const load = (spec: any): any => {

@@ -156,13 +156,15 @@ export class StateLoader {
     const result = migrated({ machine, migrate, record, work: this.#workOf(record), id, problem });
     if ('problem' in result) return result;
     const { context } = result.snapshot;
-    // The record's own code had this `migrate` and this version, so nothing shows that it is for
-    // this edit. Filling in the new field would hide the stored value of a renamed one.
-    const mayBeStale = record.isBinding && record.version === machine.version;
-    const isUnconverted = mayBeStale && stored.edit?.addedTo(context).length;
+    // Filling in a renamed field would hide its stored value. A `migrate` may leave both fields as
+    // they are only if it must have been written for this very edit.
+    const isDeployed = record.isBinding && record.version === machine.version;
+    const hasOtherReason =
+      problem !== undefined && problem !== misfitOfFields(stored, old.context)?.problem;
+    const isUnconverted = (isDeployed || hasOtherReason) && stored.edit?.addedTo(context).length;
     const misfit = isUnconverted ? misfitOfFields(stored, context) : undefined;
     if (misfit !== undefined) {
-      const remedy = "Make migrate set the new fields or omit the old ones, or change 'version'";
+      const remedy = 'Make migrate set the new fields, or omit the old ones if they are obsolete';
       return { problem: `${misfit.problem}, and migrate converts neither`, remedy };
     }
     const missing = stored.edit?.missingIn(context) ?? [];
@@ -265,7 +267,8 @@ function misfitOfFields({ edit }: Stored, context: unknown): Misfit | undefined 
   if (from === undefined || to === undefined) return undefined;
   const problem = `the initial context has lost ${quoted(from)} and gained ${quoted(to)}`;
   const [old, renamed] = [from, to].map(([field]) => JSON.stringify(field));
-  const given = `value, context: { ${old}: stored, ...rest }`;
+  // A later deploy may call this `migrate` again, with a context that it has already converted.
+  const given = `value, context: { ${renamed}: kept, ${old}: stored = kept, ...rest }`;
   const result = `value, context: { ...rest, ${renamed}: stored }`;
   return needsMigrate(`${problem}, which may be a rename`, result, given);
 }
@@ -303,7 +306,10 @@ function invokeMisfit(
 /** `result` and `given` are the source text of the fields that `migrate` returns and reads. */
 function needsMigrate(problem: string, result: string, given = 'value, context'): Misfit {
   const example = `migrate: ({ ${given} }) => ({ ${result} })`;
-  return { problem, remedy: `Run the earlier code, or add this next to 'machine':\n  ${example}` };
+  return {
+    problem,
+    remedy: `Run the code that stored it, or add this next to 'machine':\n  ${example}`,
+  };
 }
 
 function renaming({ value }: ActorRecord, snapshot: AnyMachineSnapshot | undefined): string {

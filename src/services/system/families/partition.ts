@@ -30,6 +30,7 @@ import { withSender } from '../messaging/peers.js';
 import { DELAY_MICROS_MAX } from '../stepping/stepper.js';
 import type { MemberLog } from '../storage/member-log.js';
 import { decodeRecord } from '../storage/records.js';
+import { repairAdvice } from '../storage/stored-outcomes.js';
 import { selectMembers } from './member-search.js';
 import { MemberTimers } from './member-timers.js';
 import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
@@ -176,8 +177,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     return this.#backoffMs(member, error) !== undefined;
   }
 
-  crashed(member: MachineInstance, { error, isFinal }: StepFailure): void {
+  crashed(member: MachineInstance, stepFailure: StepFailure): void {
     const { name } = member;
+    const { error, isFinal } = stepFailure;
     const backoffMs = isFinal ? undefined : this.#backoffMs(member, error);
     if (backoffMs !== undefined) {
       this.host.reportException(name, `the member crashed, and restarts in ${backoffMs} ms`, error);
@@ -187,7 +189,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       return;
     }
     const problem = `the member '${name}' crashed, and will not restart: ${messageOf(error)}`;
-    const advice = 'Fix the cause and call retry() on the member, or remove it';
+    const advice = repairAdvice(member.record, stepFailure);
     const failure = new ConclaveError('ACTOR_FAILED', `${problem}. ${advice}`, { cause: error });
     member.stop({ name: 'failed', error: failure });
     this.#counts.update(member);

@@ -4,8 +4,14 @@
  */
 import { copyData } from '../../../../actors/copy-data.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
-import type { Outcome } from './records.js';
-import { type ActorState, encodeRecord, type Invoke, type StoredOutcome } from './records.js';
+import {
+  type ActorState,
+  encodeRecord,
+  type Invoke,
+  type Outcome,
+  readRecord,
+  type StoredOutcome,
+} from './records.js';
 
 /** A record keeps this much of the reason why it lacks an outcome. */
 const REASON_LENGTH_MAX = 500;
@@ -58,6 +64,20 @@ export function recordWithOutcomes(
 export function unstorableError(id: string, reason: string): ConclaveError {
   const problem = `the step for the outcome of the invoke '${id}' failed, and that outcome is lost`;
   return new ConclaveError('STEP_FAILED', `${problem}: ${reason}. A retry runs the promise again`);
+}
+
+/** How to repair a member that has failed with this record. */
+export function repairAdvice(record: Uint8Array | undefined, { isUnhandled = false }): string {
+  const { id, outcome } = (record && readRecord(record).invokes.find((it) => it.outcome)) ?? {};
+  if (outcome === undefined) return 'Fix the cause and call retry() on the member, or remove it';
+  const invoke = `the invoke '${id}'`;
+  const retry = 'call retry() on the member to run that promise again';
+  if ('unstorable' in outcome) {
+    return `The outcome of ${invoke} is lost. Fix the cause, and ${retry}`;
+  }
+  if (isUnhandled) return `No onError handles the rejection of ${invoke}. Deploy one, or ${retry}`;
+  const fix = `Deploy a fix for its ${'error' in outcome ? 'onError' : 'onDone'}`;
+  return `The outcome of ${invoke} is stored, so that promise will not run again. ${fix}`;
 }
 
 /** An object that stands for an error may hold a request too, so it keeps as little as an error. */
