@@ -162,8 +162,10 @@ for (const [change, edits] of Object.entries(DEPLOYS)) {
 
     const total = counts.ordered;
     const stored = await (await fetch(`http://127.0.0.1:${webPorts[0]}/orders`)).json();
-    const states = { unpaid: 0, paying: 0, paid: 0, shipped: total, cancelled: 0 };
-    t.same(stored, { total, failed: 0, suspended: 0, retrying: 0, retryingPromise: 0, states });
+    const { states, ...totals } = stored as { states: Record<string, number> };
+    t.same(totals, { total, failed: 0, suspended: 0, retrying: 0, retryingPromise: 0 });
+    const occupied = Object.entries(states).filter(([, count]) => count > 0);
+    t.same(occupied, [['shipped', total]]);
     t.equal(keysByOrder.size, total, 'every order was charged');
     const keys = [...keysByOrder.values()].flat();
     const chargedTwice = [...keysByOrder].filter(([, it]) => new Set(it).size > 1);
