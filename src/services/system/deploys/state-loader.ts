@@ -112,12 +112,14 @@ export class StateLoader {
     const isOutdated =
       record.version !== machine.version && (migrate !== undefined || record.isBinding);
     const changed = stateMismatchOf(record, machine, snapshot);
+    const rename = misfitOfFields(stored, record.context);
     let misfit: Misfit | undefined;
     if (changed !== undefined) misfit = needsMigrate(changed, renaming(record, snapshot));
     else if (snapshot !== undefined) {
-      misfit = this.#misfitOfWork(record, snapshot) ?? misfitOfFields(stored, record.context);
+      const isWorkEdited = !hasSameWork(record, snapshot);
+      misfit = (isWorkEdited ? this.#misfitOfWork(record, snapshot) : undefined) ?? rename;
       if (misfit === undefined && !isOutdated) {
-        const adapted = this.#adapted(stored, snapshot);
+        const adapted = this.#adapted(stored, snapshot, { isWorkEdited });
         if ('state' in adapted) return adapted;
         misfit = adapted;
       }
@@ -127,16 +129,21 @@ export class StateLoader {
       const { problem } = misfit ?? otherVersion(record);
       return { problem, remedy: 'A restart does not migrate, so call startSystem again' };
     }
-    return this.#migrate(stored, migrate, misfit?.problem);
+    const hasOtherReason = misfit !== undefined && misfit !== rename;
+    return this.#migrate(stored, migrate, { problem: misfit?.problem, hasOtherReason });
   }
 
   /** Loads a record that fits without `migrate`. */
-  #adapted(stored: Stored, found: AnyMachineSnapshot): LoadedState | Misfit {
+  #adapted(
+    stored: Stored,
+    found: AnyMachineSnapshot,
+    { isWorkEdited }: { isWorkEdited: boolean },
+  ): LoadedState | Misfit {
     const { record, edit } = stored;
     const history = this.#historyOf(record);
     const added = edit?.addedTo(record.context) ?? [];
     const hasAllHistories = history.length === record.history.length;
-    const isUpgraded = !hasAllHistories || added.length > 0 || !hasSameWork(record, found);
+    const isUpgraded = !hasAllHistories || added.length > 0 || isWorkEdited;
     if (!isUpgraded && (edit === undefined || edit.fields === record.fields)) {
       return { state: stateOf(record, found) };
     }
@@ -146,7 +153,12 @@ export class StateLoader {
     return 'state' in loaded ? { ...loaded, isUpgraded } : loaded;
   }
 
-  #migrate(stored: Stored, migrate: SystemMigrate, problem?: string): LoadedState | Misfit {
+  /** With `hasOtherReason`, the `problem` is not a possible rename of a field. */
+  #migrate(
+    stored: Stored,
+    migrate: SystemMigrate,
+    { problem, hasOtherReason }: { problem: string | undefined; hasOtherReason: boolean },
+  ): LoadedState | Misfit {
     const { machine } = this.spec;
     const { record: old } = stored;
     const ids = getOrAdd(this.#changedIds, old.machine, () => changedIdsOf(machine, old.machine));
@@ -159,8 +171,6 @@ export class StateLoader {
     // Filling in a renamed field would hide its stored value. A `migrate` may leave both fields as
     // they are only if it must have been written for this very edit.
     const isDeployed = record.isBinding && record.version === machine.version;
-    const hasOtherReason =
-      problem !== undefined && problem !== misfitOfFields(stored, old.context)?.problem;
     const isUnconverted = (isDeployed || hasOtherReason) && stored.edit?.addedTo(context).length;
     const misfit = isUnconverted ? misfitOfFields(stored, context) : undefined;
     if (misfit !== undefined) {
@@ -173,7 +183,6 @@ export class StateLoader {
 
   /** Returns undefined if `editedTimers` can adapt the record to the snapshot's states. */
   #misfitOfWork(record: ActorRecord, snapshot: AnyMachineSnapshot): Misfit | undefined {
-    if (hasSameWork(record, snapshot)) return undefined;
     const work = this.#workOf(record);
     if (!work.differsOnlyInDelays(snapshot)) {
       return invokeMisfit(record, work, snapshot);
