@@ -170,13 +170,18 @@ export interface CallbackTools {
 }
 
 /**
- * A system of named actors. Only the simulator reads the fields other than `actors`.
+ * A system of named actors. Only the simulator reads the fields other than `actors` and `lossy`.
  *
  * @example
  * const config: SystemConfig = { actors: { a: { machine: createMachine({}) } } };
  */
 export interface SystemConfig<M extends Machines = Machines, Memory = Any> {
   readonly actors: { readonly [Name in keyof M]: SystemActor<M[Name]> };
+  /**
+   * A message between two persistent actors arrives exactly once and in order. Messages from and to
+   * the listed actors and families may be lost instead, as a protocol expects. True lists all.
+   */
+  readonly lossy?: boolean | readonly string[];
   /** Must hold after every step. */
   readonly invariant?: SystemCheck<M, Memory>;
   /** Must become true after the faults stop. */
@@ -242,6 +247,7 @@ const ACTOR_NAME = /^[^\s@#\p{Cc}]+$/u;
 const SYSTEM_FIELDS: NamesOf<SystemSource> = {
   actors: 'object',
   families: 'object',
+  lossy: undefined,
   requests: 'object',
   invariant: 'function',
   eventually: 'function',
@@ -302,6 +308,7 @@ export function defineSystem<
     if (typeof condition !== 'function') throw usage(`sometimes '${name}' must be a function`);
   }
   if ('linearizable' in config) checkModel(config.linearizable);
+  checkSelection('lossy', config.lossy ?? false, names);
   checkFaults(config.faults ?? {}, names);
   requestsOf(config);
   return { ...config, actors, [SYSTEM]: true } as unknown as SystemDefinition<M, F>;
@@ -342,9 +349,13 @@ function checkModel(model: Model | undefined): void {
 function checkFaults(faults: SystemFaults, actors: readonly string[]): void {
   checkFields("'faults'", faults, DEFAULT_FAULTS);
   for (const [kind, value = true] of Object.entries(faults)) {
-    if (typeof value === 'boolean') continue;
-    if (Array.isArray(value) && value.every((name) => actors.includes(name))) continue;
-    const wanted = `true, false or a list of actors and families (${actors.join(', ')})`;
-    throw usage(`faults.${kind} must be ${wanted}, not ${JSON.stringify(value)}`);
+    checkSelection(`faults.${kind}`, value, actors);
   }
+}
+
+function checkSelection(field: string, value: unknown, actors: readonly string[]): void {
+  if (typeof value === 'boolean') return;
+  if (Array.isArray(value) && value.every((name) => actors.includes(name))) return;
+  const wanted = `true, false or a list of actors and families (${actors.join(', ')})`;
+  throw usage(`${field} must be ${wanted}, not ${JSON.stringify(value)}`);
 }

@@ -102,7 +102,7 @@ test('family: each key has one member, with its own data, also after a restart',
 });
 
 test('family: an address gives its key back, and has one spelling', async (t) => {
-  const names = threadNames({ actors: { a: 0 }, families: { order: 0 } }, '@one');
+  const names = threadNames({ actors: { a: {} }, families: { order: {} } }, '@one');
   for (const key of KEYS) {
     for (const family of ['order', 'order@two']) {
       const address = receiverOf(member(family, key) as any, names, 'a');

@@ -16,7 +16,7 @@ function startStepper(
   machine: x.AnyStateMachine,
   log = (_: unknown): unknown => 0,
 ): MachineStepper {
-  const names = threadNames({ actors: { me: 0, other: 0 } }, '');
+  const names = threadNames({ actors: { me: {}, other: {} } }, '');
   const stepper = new MachineStepper({
     name: 'me',
     spec: { machine },

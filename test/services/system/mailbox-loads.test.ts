@@ -21,7 +21,7 @@ const machine = createMachine({
 function namesOf(familyCount: number) {
   const others = Array.from({ length: familyCount - 1 }, (_, at) => [`family${at}`, 0]);
   const families = { me: 0, ...Object.fromEntries(others) };
-  return { ...threadNames({ actors: { stock: 0 }, families }, ''), partitionOf: () => 'me' };
+  return { ...threadNames({ actors: { stock: {} }, families }, ''), partitionOf: () => 'me' };
 }
 
 /** A partition with 300 overdue orders. The stock, at position 0, takes no turn by itself. */

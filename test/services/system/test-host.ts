@@ -108,8 +108,8 @@ export class TestHost {
 
   #host({ isFamily, startMs = 0, ...more }: Options): PartitionHost {
     const names = isFamily
-      ? { actors: { other: 0 }, families: { me: 0 } }
-      : { actors: { me: 0, other: 0 } };
+      ? { actors: { other: {} }, families: { me: {} } }
+      : { actors: { me: {}, other: {} } };
     return {
       names: { ...threadNames(names, ''), partitionOf: (family) => family },
       supervisor: new Supervisor(),

@@ -8,6 +8,7 @@
  */
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import { usage } from '../../../runtime/support/errors.js';
+import { type LinkSource, reliableNamesOf } from './link-kind.js';
 import { type Route, withRoute } from './messages.js';
 
 /** The name from which the application sends its events. */
@@ -30,19 +31,19 @@ export interface SystemNames {
   readonly server: string;
   readonly actors: ReadonlySet<Address>;
   readonly families: ReadonlySet<string>;
+  /** See `reliableNamesOf`. */
+  readonly reliable: ReadonlySet<string>;
   /** Returns the router's name of the actor that runs a member. */
   partitionOf(family: string, key: string): Address;
 }
 
 /** Returns the names of a system that runs on threads. */
-export function threadNames(
-  { actors, families = {} }: { readonly actors: object; readonly families?: object },
-  server: string,
-): SystemNames {
+export function threadNames(system: LinkSource, server: string): SystemNames {
   return {
     server,
-    actors: new Set(Object.keys(actors)),
-    families: new Set(Object.keys(families)),
+    actors: new Set(Object.keys(system.actors)),
+    families: new Set(Object.keys(system.families ?? {})),
+    reliable: reliableNamesOf(system),
     partitionOf: (family, key) => partitionName(family, hashOf(key) % PARTITIONS),
   };
 }
