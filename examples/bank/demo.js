@@ -5,7 +5,7 @@
 import { startReplicated } from 'conclave';
 
 const stateMachine = new URL('./bank.js', import.meta.url);
-const bank = await startReplicated({ stateMachine, replicas: 3 });
+const bank = await startReplicated({ stateMachine, replicas: 3, memory: true });
 const transfer = (from, to, cents) => bank.submit({ type: 'transfer', from, to, cents });
 
 await bank.submit({ type: 'deposit', to: 'ann', cents: 1000 });

@@ -6,7 +6,7 @@ import { startStore } from 'conclave';
 import { Mirror, register } from './discovery.js';
 
 test('an instance is listed until it closes its registration', async (t) => {
-  const store = await startStore();
+  const store = await startStore({ memory: true });
   t.after(() => store.close());
   const clerk = store.clerk();
   await register(clerk, 'mail', 'a', 'smtp://a', 60_000);
@@ -19,7 +19,7 @@ test('an instance is listed until it closes its registration', async (t) => {
 });
 
 test('every change of the configuration arrives, although the leader dies', async (t) => {
-  const store = await startStore();
+  const store = await startStore({ memory: true });
   t.after(() => store.close());
   const clerk = store.clerk();
   const config = await Mirror.open(clerk, 'config/');
@@ -35,7 +35,7 @@ test('every change of the configuration arrives, although the leader dies', asyn
 });
 
 test('waiting for a mirror ends when its clerk closes', async (t) => {
-  const store = await startStore();
+  const store = await startStore({ memory: true });
   t.after(() => store.close());
   const clerk = store.clerk();
   const config = await Mirror.open(clerk, 'config/');

@@ -8,18 +8,18 @@ import { hasLayout } from '../runtime/storage/files/layout-file.js';
 import { type Abortable, abortableCall, aborted, signalOf } from '../runtime/support/aborted.js';
 import { usage } from '../runtime/support/errors.js';
 import { assertRealTimers } from '../runtime/support/fake-timers.js';
-import { warnOfUnknownOptions } from '../runtime/support/misspelt.js';
+import { BOOLEAN, checkOptions, FUNCTION, TIMEOUT } from '../runtime/support/misspelt.js';
 import { setImmediate } from '../runtime/support/timers.js';
 import { readPendingRestore } from './backup/pending-restore.js';
 import type { BackupSubject } from './backup/take-backup.js';
-import type { JoinOptions } from './bootstrap/join-check.js';
+import { JOIN_OPTIONS, type JoinOptions } from './bootstrap/join-check.js';
 import { joinCluster } from './bootstrap/join-cluster.js';
 import { refuseClients } from './remote/refuse-clients.js';
 import type { CapacityMonitor } from './replicas/capacity.js';
 import { Lifecycle } from './replicas/lifecycle.js';
 import {
   type Content,
-  GROUP_OPTIONS,
+  checkStorage,
   type ReplicaGroupOptions,
   SLEEP_MICROS,
 } from './replicas/options.js';
@@ -48,7 +48,7 @@ export interface ShutdownSteps {
   afterHandOver?(): Promise<unknown> | undefined;
 }
 
-const ADMIN_OPTIONS = { timeoutMs: 0, signal: 0, idempotent: 0, onWarning: 0 };
+const ADMIN_OPTIONS = { timeoutMs: TIMEOUT, signal: 0, idempotent: BOOLEAN, onWarning: FUNCTION };
 const CODE_VERSION = /^[\w.+-]{1,64}$/;
 
 /**
@@ -61,6 +61,7 @@ export async function openStore<Service, T extends Topology = Topology>(
   createService: (store: Store<T>) => Promise<Service>,
 ): Promise<Service> {
   assertRealTimers();
+  checkStorage(options);
   const lifecycle = new Lifecycle();
   const signal = signalOf(options);
   const raft = { sleepMicros: SLEEP_MICROS, ...options.options };
@@ -99,8 +100,12 @@ async function openTopology(
     (dataDir !== undefined && hasLayout(dataDir, 'shards'));
   if (!isSharded) {
     const { balanceMs, threads, certs, peerPort, name, advertise } = rest;
-    const unused = { balanceMs, threads, certs, peerPort, name, advertise };
-    warnOfUnknownOptions('a store without groups, shards or join', unused as object, GROUP_OPTIONS);
+    const given = Object.entries({ balanceMs, threads, certs, peerPort, name, advertise });
+    const [unused] = given.find(([, value]) => value !== undefined) ?? [];
+    if (unused !== undefined) {
+      const needed = Object.hasOwn(JOIN_OPTIONS, unused) ? 'join' : 'groups, shards or join';
+      throw usage(`the option '${unused}' needs ${needed}: add one, or leave '${unused}' out`);
+    }
     return FixedTopology.open(content, options);
   }
   if (replicas !== undefined && typeof replicas !== 'number') {
@@ -115,13 +120,8 @@ async function openTopology(
 }
 
 /** Opens a user's state machine on a single server. */
-async function openIndivisible(
-  content: Content,
-  { name, ...options }: OpenStoreOptions,
-): Promise<Topology> {
+async function openIndivisible(content: Content, options: OpenStoreOptions): Promise<Topology> {
   const { replicas, codeVersion, ...rest } = options;
-  // Earlier releases ignored `name`, and a program may pass it for a purpose of its own.
-  warnOfUnknownOptions('startReplicated without join', { name } as object, GROUP_OPTIONS);
   if (codeVersion !== undefined) {
     throw usage('codeVersion compares the code of several servers: add join, or leave it out');
   }
@@ -186,7 +186,7 @@ export class Store<T extends Topology = Topology> {
   }
 
   admin(options: AdminOptions): ShardAdmin {
-    warnOfUnknownOptions('admin', options, ADMIN_OPTIONS);
+    checkOptions('admin', options, ADMIN_OPTIONS);
     return this.topology.admin(options);
   }
 

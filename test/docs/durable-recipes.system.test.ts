@@ -36,6 +36,7 @@ test("each step becomes a span, and a send joins its caller's trace", async (t) 
     onError = resolve;
   });
   await using durable = await startDurable({
+    memory: true,
     machines: { order },
     replicas: 1,
     onStep,

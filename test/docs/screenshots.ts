@@ -111,7 +111,7 @@ screenshot('history', async (t) => {
     return 'receipt-7';
   });
   const machines = { order: order.provide({ actors: { charge } }) };
-  const durable = await startDurable({ machines, history: true, visualize: true });
+  const durable = await startDurable({ machines, history: true, visualize: true, memory: true });
   t.teardown(() => durable.close());
   const input = { cents: 1999 };
   for (const id of ['41', '42', '43', '44']) await durable.create('order', id, { input });

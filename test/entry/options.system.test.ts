@@ -1,4 +1,4 @@
-/** No public function ignores an option in silence: `signal` aborts, and unknown names warn. */
+/** No public function ignores an option in silence: `signal` aborts, and unknown names are refused. */
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import * as conclave from '../../src/index.js';
@@ -12,16 +12,6 @@ const HANGS = 'data:text/javascript,await new Promise(() => setInterval(() => {}
 const HOUR_MS = 3_600_000;
 
 type Call = (options: { signal: AbortSignal }) => Promise<unknown>;
-
-const warnings: string[] = [];
-process.removeAllListeners('warning');
-process.on('warning', ({ message }) => warnings.push(message));
-
-/** Node emits warnings in the next tick. */
-async function takeWarnings(): Promise<string[]> {
-  await new Promise(setImmediate);
-  return warnings.splice(0);
-}
 
 /** The error of a call whose signal is aborted after it has begun. */
 function abortSoon(call: Call): Promise<unknown> {
@@ -50,15 +40,14 @@ test('signal: an aborted start leaves nothing running, and its directory free', 
   controller.abort();
   t.equal(await store.clerk().put('k', 'v'), 1, 'a later abort does not stop the store');
   await store.close();
-  t.same(await takeWarnings(), [], 'the library passes no unknown options itself');
 });
 
-test('signal: every call that waits is aborted, and warns of an unknown option', async (t) => {
+test('signal: every call that waits is aborted, and refuses an unknown option', async (t) => {
   const [store, shards, machine, raft, system] = await Promise.all([
-    startStore({ replicas: 1 }),
-    startStore({ replicas: 1, groups: 1 }),
-    startReplicated({ stateMachine, replicas: 1 }),
-    RaftCluster.start({ nodes: 1, timeoutMs: HOUR_MS }),
+    startStore({ replicas: 1, memory: true }),
+    startStore({ replicas: 1, groups: 1, memory: true }),
+    startReplicated({ stateMachine, replicas: 1, memory: true }),
+    RaftCluster.start({ nodes: 1, timeoutMs: HOUR_MS, memory: true }),
     ActorSystem.start(),
   ]);
   t.teardown(() => Promise.all([store, shards, machine, raft, system].map((it) => it.close())));
@@ -105,39 +94,36 @@ test('signal: every call that waits is aborted, and warns of an unknown option',
     (it) => system.exited('paused', it),
     (it) => me.request({ ...request, timeoutMs: HOUR_MS, ...it }),
   ];
-  for (const [at, call] of calls.entries()) {
-    const error = await abortSoon((options) => call({ ...options, [`extra${at}`]: 1 }));
+  for (const call of calls) {
+    const refusal = { code: 'USAGE', message: /has no option 'extra'/ };
+    await t.rejects(call({ extra: 1 } as never), refusal, String(call));
+    const error = await abortSoon(call);
     t.match(error, { code: 'INTERRUPTED' }, String(call));
     t.equal((error as Error).cause, 'enough');
-    t.match(await takeWarnings(), [`has no option 'extra${at}'`]);
   }
   await system.spawn({ name: 'hanging', module });
   t.equal((await raft.applied('n1', { signal: AbortSignal.abort() }).next()).done, true);
 });
 
-test('options: a call with an unknown option still works, and warns once', async (t) => {
-  const extra = (options: object): object => options;
-  const machine = await startReplicated({ stateMachine, replicas: 1, ...extra({ groups: 2 }) });
-  const server = await startKvServer(extra({ dataDir: 'none' }));
-  t.teardown(() => Promise.all([machine.close(), server.close()]));
-  const clerk = server.clerk();
-  for (const version of [1, 2]) t.equal(await clerk.put('k', 'v', extra({ ttl: 5 })), version);
-  const entry = (await clerk.getEntry('k')) as conclave.Entry;
-  await clerk.atomic({ checks: [entry], puts: [entry] });
-  t.equal(await clerk.get('k', extra({ timeout: 5 })), 'v');
-  t.same(await Promise.all(['k'].map(clerk.get as never, clerk)), ['v'], 'an index is no option');
-  conclave.checkLinearizable([], conclave.models.kv, extra({ limit: 1 }));
-  server.network.setLink('a', 'b', extra({ loss: 1 }));
-  await clerk.atomic({ puts: [{ key: 'k', value: 'v', ...extra({ lease: 1 }) }] });
-  const found = await takeWarnings();
-  t.match(found, [
-    /^startReplicated has no option 'groups'/,
-    /^startKvServer has no option 'dataDir'/,
-    /^put has no option 'ttl' and ignores it; did you mean 'ttlMs'/,
-    /^get has no option 'timeout' .* did you mean 'timeoutMs'/,
-    /^checkLinearizable has no option 'limit'/,
-    /^setLink has no option 'loss'/,
-    /^a put of atomic has no option 'lease' and ignores it; its options are: key, value, ttlMs/,
-  ]);
-  t.equal(found.length, 7);
+test('options: the other functions refuse an unknown option too', async (t) => {
+  const extra = { extra: 1 } as object;
+  await using server = await startKvServer();
+  await using store = await startStore({ memory: true, replicas: 1, groups: 1 });
+  for (const call of [
+    () => startReplicated({ stateMachine, memory: true, ...extra }),
+    () => startKvServer(extra),
+    () => conclave.checkLinearizable([], conclave.models.kv, extra),
+    () => conclave.simulate({ scenario: 'raft', seed: 1, ...extra }),
+    () => server.network.setLink('a', 'b', extra),
+    () => server.clerk(extra),
+    () => store.clerk(extra),
+    () => store.admin(extra),
+    () => store.admin().join({ gid: 2, ...extra }),
+    () => store.admin().addReplica(1, extra),
+    () => store.admin().status(extra),
+    () => store.backup('none', extra),
+  ]) {
+    const refusal = { code: 'USAGE', message: /has no option 'extra'/ };
+    await t.rejects(async () => call(), refusal, String(call));
+  }
 });

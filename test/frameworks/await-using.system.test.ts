@@ -61,7 +61,7 @@ test('await using: every public handle that can be closed or released is disposa
 });
 
 test('await using: locks and leaderships are released, also twice or after a close', async (t) => {
-  await using store = await startStore({ replicas: 1 });
+  await using store = await startStore({ replicas: 1, memory: true });
   await using clerk = store.clerk();
   const [lock, election, ttlMs] = [clerk.lock('job'), clerk.election('boss'), 3_600_000];
   for (const end of ['scope', 'by hand', 'close']) {
@@ -74,7 +74,7 @@ test('await using: locks and leaderships are released, also twice or after a clo
 });
 
 test('await using: a watch ends', async (t) => {
-  await using store = await startStore({ replicas: 1 });
+  await using store = await startStore({ replicas: 1, memory: true });
   const changes = store.clerk().watch();
   {
     await using watch = changes;
@@ -84,9 +84,9 @@ test('await using: a watch ends', async (t) => {
 });
 
 test('await using: subscriptions, streams and the visualizer end', async (t) => {
-  await using durable = await startDurable({ replicas: 1, machines });
+  await using durable = await startDurable({ replicas: 1, machines, memory: true });
   await using system = await ActorSystem.start();
-  await using raft = await RaftCluster.start({ nodes: 1 });
+  await using raft = await RaftCluster.start({ nodes: 1, memory: true });
   const ledger = await durable.create('ledger', '0');
   const [stream, visualizer] = [raft.applied('n1'), await visualize(system)];
   const counts: number[] = [];

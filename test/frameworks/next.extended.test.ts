@@ -27,12 +27,12 @@ const SERVICES_ROUTE = `
   import { ActorSystem, RaftCluster, startKvServer, startStore, visualize } from 'conclave';
   import { startServer } from 'conclave/redis';
   export async function POST() {
-    const store = await startStore({ groups: 1, replicas: 1 });
+    const store = await startStore({ groups: 1, replicas: 1, memory: true });
     await store.clerk().put('k', 'v');
     await startKvServer();
-    await RaftCluster.start({ nodes: 1 });
+    await RaftCluster.start({ nodes: 1, memory: true });
     const page = await visualize(await ActorSystem.start());
-    const socket = connect((await startServer({ port: 0, replicas: 1 })).port, '127.0.0.1');
+    const socket = connect((await startServer({ port: 0, replicas: 1, memory: true })).port, '127.0.0.1');
     socket.write('EVAL "return 7" 0\\r\\n');
     await page.close();
     return new Response((await store.clerk().get('k')) + (await once(socket, 'data')));

@@ -38,9 +38,9 @@ test('fake timers: every start refuses fakes from before the import', async (t) 
     const machines = { m: (await import('xstate')).createMachine({}) };
     const servers = ['127.0.0.1:${await freePorts(1)}'];
     const results = await Promise.allSettled([
-      conclave.startStore(), conclave.connectStore({ servers }), conclave.startKvServer(),
-      conclave.startDurable({ machines }), conclave.connectDurable({ machines, servers }),
-      conclave.startServer({ port: 0 }), conclave.RaftCluster.start(), conclave.ActorSystem.start(),
+      conclave.startStore({ memory: true }), conclave.connectStore({ servers }), conclave.startKvServer(),
+      conclave.startDurable({ machines, memory: true }), conclave.connectDurable({ machines, servers }),
+      conclave.startServer({ port: 0, memory: true }), conclave.RaftCluster.start({ memory: true }), conclave.ActorSystem.start(),
       conclave.mapReduce({ app: 'wc', inputs: [${input}], out: ${out} }),
     ]);
     for (const { reason } of results) console.log(reason.code, reason.message);`;

@@ -184,6 +184,6 @@ console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
 test('the main entry point loads the simulator only when it is called', async (t) => {
   rmSync(join(tarball, 'node_modules/conclave/dist/src/tools/sim'), { recursive: true });
   const program =
-    "const { startStore } = await import('conclave'); await (await startStore()).close();";
+    "const { startStore } = await import('conclave'); await (await startStore({ memory: true })).close();";
   await t.resolves(run(tarball, process.execPath, '--input-type=module', '-e', program));
 });

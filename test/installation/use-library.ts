@@ -38,7 +38,7 @@ await sharded.close();
 
 await (await conclave.startKvServer()).close();
 await (await conclave.startServer({ memory: true, port: 0, replicas: 1 })).close();
-const raft = await conclave.RaftCluster.start({ nodes: 1 });
+const raft = await conclave.RaftCluster.start({ nodes: 1, memory: true });
 await raft.submit('command');
 await raft.close();
 
@@ -51,7 +51,9 @@ for (const layout of [{}, { groups: 1 }]) {
 
 const echo = 'export default class { apply(it) { return it; } snapshot() {} restore() {} }';
 writeFileSync('echo.mjs', echo);
-await (await conclave.startReplicated({ stateMachine: resolve('echo.mjs'), replicas: 1 })).close();
+await (
+  await conclave.startReplicated({ stateMachine: resolve('echo.mjs'), replicas: 1, memory: true })
+).close();
 
 const actors = `import { defineSystem } from 'conclave/system';
 import { createMachine } from 'xstate';

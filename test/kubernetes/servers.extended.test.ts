@@ -162,7 +162,7 @@ test('restore: a failed check leaves the servers and their volumes', { skip }, a
   const uids = () => cluster.field('pods,pvc --selector app=conclave', '.items[*].metadata.uid');
   const before = await uids();
   const truncated = `head -c -1 store.backup > cut; ${RESTORE.replace('store.backup', 'cut')}`;
-  const store = await startStore();
+  const store = await startStore({ memory: true });
   await store.backup(join(cluster.folder, 'kv.backup'));
   await store.close();
   const withMetadata = (fields: string) => {

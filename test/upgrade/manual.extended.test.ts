@@ -20,7 +20,50 @@ interface Edit {
 }
 
 const OPERATING = 'docs/operating/actors.md';
+const STORAGE = 'needs `dataDir` or `memory: true`';
 const EDITS: readonly Edit[] = [
+  {
+    step: STORAGE,
+    page: 'docs/guides/frameworks.md',
+    from: 'startStore()',
+    to: 'startStore({ memory: true })',
+  },
+  {
+    step: STORAGE,
+    page: 'docs/guides/recipes.md',
+    from: 'startStore()',
+    to: 'startStore({ memory: true })',
+  },
+  {
+    step: STORAGE,
+    page: 'docs/operating/backup.md',
+    from: 'startStore()',
+    to: 'startStore({ memory: true })',
+  },
+  {
+    step: STORAGE,
+    page: 'docs/guides/store.md',
+    from: 'startStore({ groups',
+    to: 'startStore({ memory: true, groups',
+  },
+  {
+    step: STORAGE,
+    page: 'docs/guides/durable.md',
+    from: '{ machines: { account },',
+    to: '{ memory: true, machines: { account },',
+  },
+  {
+    step: STORAGE,
+    page: 'docs/operating/monitoring.md',
+    from: 'startStore({ tele',
+    to: 'startStore({ memory: true, tele',
+  },
+  {
+    step: STORAGE,
+    page: 'docs/operating/run.md',
+    from: 'startServer({ port: 0 }',
+    to: 'startServer({ memory: true, port: 0 }',
+  },
   {
     step: 'let the promise reject a bad response',
     page: OPERATING,

@@ -9,7 +9,7 @@ import { RequestNumbers } from '../router/request-numbers.js';
 import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import { type Abortable, abortable, signalOf } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
-import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { checkOptions } from '../support/misspelt.js';
 import { queueMicrotask } from '../support/timers.js';
 import type { Notice, NoticeBoard } from './notices.js';
 import type { Resident } from './thread-host.js';
@@ -128,8 +128,8 @@ export class Endpoint implements Mailbox, Resident {
    * has crashed, its error is the `cause`. Rejects with `CLOSED` when the endpoint closes first,
    * and with `INTERRUPTED` when the signal is aborted.
    */
-  request(request: EndpointRequest): Promise<Envelope> {
-    warnOfUnknownOptions('request', request, REQUEST_OPTIONS);
+  async request(request: EndpointRequest): Promise<Envelope> {
+    checkOptions('request', request, REQUEST_OPTIONS);
     return abortable('the request', signalOf(request), () => {
       return new Promise((resolve, reject) => this.call(request, { resolve, reject }));
     });

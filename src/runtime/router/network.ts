@@ -6,7 +6,7 @@
  * actor starts.
  */
 import type { Address } from '../../../actors/ports.js';
-import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { checkOptions } from '../support/misspelt.js';
 import type { LinkSettings } from './link-settings.js';
 import { PLAIN_LINK } from './link-settings.js';
 import { DOWN_CUT, DOWN_DISCONNECTED, type LinkCounters, type LinkTable } from './link-table.js';
@@ -49,7 +49,7 @@ export type NetworkTotals = LinkCounters;
  * links, so a fault that names `counter@b` applies to all of `@b`.
  *
  * @example
- * const store = await startStore({ replicas: 3 });
+ * const store = await startStore({ replicas: 3, memory: true });
  * store.network.disconnect(await store.leader());
  * store.network.preset('lossy');
  * store.network.heal();
@@ -223,7 +223,7 @@ export class Network {
 
   /** Changes the given settings of the link from one actor to another, and keeps the rest. */
   setLink(from: Address, to: Address, settings: Partial<LinkSettings>): void {
-    warnOfUnknownOptions('setLink', settings, PLAIN_LINK);
+    checkOptions('setLink', settings, PLAIN_LINK);
     this.#changes++;
     for (const link of this.#links(from, to)) {
       this.#table.set(...link, { ...this.#table.get(...link), ...settings });
@@ -239,7 +239,7 @@ export class Network {
 
   /** Applies these settings to all links, including those of future actors. Cuts remain. */
   setAll(settings: LinkSettings): void {
-    warnOfUnknownOptions('setAll', settings, PLAIN_LINK);
+    checkOptions('setAll', settings, PLAIN_LINK);
     this.#changes++;
     this.#defaults = settings;
     const ids = this.#ids();

@@ -1,7 +1,7 @@
 /** `AbortSignal` support for asynchronous calls. */
 import { ConclaveError } from './errors.js';
 import { assertRealTimers } from './fake-timers.js';
-import { warnOfUnknownOptions } from './misspelt.js';
+import { checkCallOptions } from './misspelt.js';
 
 /** The option that every asynchronous call accepts. */
 export interface Abortable {
@@ -68,12 +68,12 @@ export function abortable<T>(
 }
 
 /** `abortable` for a public method whose only option is `signal`. */
-export function abortableCall<T>(
+export async function abortableCall<T>(
   method: string,
   options: Abortable | undefined,
   work: () => Promise<T>,
 ): Promise<T> {
-  warnOfUnknownOptions(method, options, { signal: 0 });
+  checkCallOptions(method, options, { signal: 0 });
   return abortable(method, signalOf(options), work);
 }
 

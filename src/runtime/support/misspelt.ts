@@ -1,13 +1,42 @@
 /**
- * Checks the option names that public functions receive. An unknown option has no effect, which is
- * easy to miss. For example, a store started with `datadir` instead of `dataDir` would keep its
- * data in memory. Unknown options therefore produce a process warning. The start functions throw if
- * an unknown name closely resembles a known one.
+ * Checks the options that public functions receive. A call that ignored an unknown or invalid option
+ * could change the wrong data: `list({ match })` would yield every key to a cleanup loop. Every
+ * function therefore refuses such an option before it has any effect.
  */
-import { ConclaveError } from './errors.js';
+import { usage } from './errors.js';
 
-/** An object with a key for every option. The compiler checks that none is missing. */
+/**
+ * An object with a key for every option. The compiler checks that none is missing. If the key's
+ * value is a `ValueRule`, `checkOptions` applies it. Otherwise the function validates the option.
+ */
 export type NamesOf<Options> = { readonly [Name in keyof Required<Options>]: unknown };
+
+/** The valid values of an option. */
+export class ValueRule {
+  /** Describes the valid values in an error message, after "must be". */
+  readonly expected: string;
+  readonly accepts: (value: unknown) => boolean;
+
+  constructor(expected: string, accepts: (value: unknown) => boolean) {
+    this.expected = expected;
+    this.accepts = accepts;
+  }
+}
+
+export const BOOLEAN = new ValueRule('a boolean', (it) => typeof it === 'boolean');
+export const STRING = new ValueRule('a string', (it) => typeof it === 'string');
+export const FUNCTION = new ValueRule('a function', (it) => typeof it === 'function');
+export const NUMBER = new ValueRule(
+  'a number',
+  (it) => typeof it === 'number' && !Number.isNaN(it),
+);
+export const TIMEOUT = new ValueRule('a number of milliseconds', (it) => {
+  return it === null || NUMBER.accepts(it);
+});
+/** The rule of every option that is named `signal`. As in `fetch`, null means no signal. */
+const SIGNAL = new ValueRule('an AbortSignal', (it) => {
+  return it === null || typeof (it as AbortSignal).addEventListener === 'function';
+});
 
 /** Shorter option names are not checked for typos, because too many words resemble them. */
 const LENGTH_MIN = 5;
@@ -18,43 +47,69 @@ const UNSAID = /[-_]|(ms|bytes)$/g;
 const WARNINGS_MAX = 1_000;
 const warned = new Set<string>();
 
-interface UnknownOption {
-  readonly name: string;
-  /** The option with a similar name, if the caller has not passed that one too. */
-  readonly meant: string | undefined;
-}
-
 /**
- * Throws `USAGE` for a misspelt option, and warns of other unknown ones. `where` names the function
- * or the nested object that has the options.
+ * Throws `USAGE` for an unknown or invalid option, and for options that are not an object. An option
+ * whose value is undefined counts as absent. `where` names the function or the nested object that
+ * has the options.
  */
-export function refuseMisspelt<Options extends object>(
+export function checkOptions<Options extends object>(
   where: string,
   options: Options | undefined,
   names: NamesOf<Options>,
 ): void {
-  for (const { name, meant } of unknownOptions(options, names)) {
-    // Never reject a name for resembling `signal`. That option was added later, and existing
-    // callers may already pass a similar name.
-    if (meant === undefined || meant === 'signal') continue;
-    throw new ConclaveError('USAGE', `${where} has no option '${name}'; did you mean '${meant}'?`);
+  // False comes from an argument such as `isUrgent && { timeoutMs: 100 }`.
+  if (options === undefined || options === null || (options as unknown) === false) return;
+  if (typeof options !== 'object' || Array.isArray(options) || options instanceof Promise) {
+    throw usage(`${where} takes ${shapeOf(names)}, not ${shown(options)}`);
   }
-  warnOfUnknownOptions(where, options, names);
+  for (const name in options) {
+    const value = options[name];
+    if (value === undefined) continue;
+    if (!Object.hasOwn(names, name)) {
+      throw usage(`${where} has no option '${name}'; ${adviceFor(name, Object.keys(names))}`);
+    }
+    const rule = name === 'signal' ? SIGNAL : (names as Record<string, unknown>)[name];
+    if (rule instanceof ValueRule && !rule.accepts(value)) {
+      throw usage(`${name} must be ${rule.expected}, not ${shown(value)}`);
+    }
+  }
 }
 
-/** Emits a process warning with the code `CONCLAVE_UNKNOWN_OPTION` for each unknown option. */
-export function warnOfUnknownOptions<Options extends object>(
+/** Like `checkOptions`, for a method that `Array.map` may call with an index as its options. */
+export function checkCallOptions<Options extends object>(
   where: string,
   options: Options | undefined,
   names: NamesOf<Options>,
 ): void {
-  for (const { name, meant } of unknownOptions(options, names)) {
-    const known = Object.keys(names).join(', ');
-    const list = known === '' ? 'it takes no options' : `its options are: ${known}`;
-    const advice = meant === undefined ? list : `did you mean '${meant}'?`;
-    const message = `${where} has no option '${name}' and ignores it; ${advice}`;
-    warnOnce('CONCLAVE_UNKNOWN_OPTION', message);
-  }
+  if (typeof options !== 'number') checkOptions(where, options, names);
+}
+
+/** Rules that require each boolean or numeric option to have the type of its default value. */
+export function rulesOf<Options extends object>(defaults: Options): NamesOf<Options> {
+  const rules: Partial<Record<string, ValueRule>> = { boolean: BOOLEAN, number: NUMBER };
+  const entries = Object.entries(defaults).map(([name, value]) => [name, rules[typeof value]]);
+  return Object.fromEntries(entries);
+}
+
+function shapeOf(names: object): string {
+  const known = Object.keys(names);
+  return known.length === 0 ? 'no options' : `{ ${known.join(', ')} }`;
+}
+
+function shown(value: unknown): string {
+  if (typeof value === 'string') return `'${value}'`;
+  if (typeof value === 'function') return 'a function';
+  if (typeof value !== 'object' || value === null) return String(value);
+  if (value instanceof Promise) return 'a promise: await it first';
+  return Array.isArray(value) ? 'an array' : 'an object';
+}
+
+/** Suggests the nearest option: one that `name` misspells, or else the only one that it begins. */
+function adviceFor(name: string, known: readonly string[]): string {
+  const longer = known.filter((it) => it.startsWith(name));
+  const nearest = known.find((it) => isNear(name, it)) ?? (longer.length === 1 && longer[0]);
+  if (nearest) return `did you mean '${nearest}'?`;
+  return known.length === 0 ? 'it takes no options' : `its options are: ${known.join(', ')}`;
 }
 
 /** Emits a process warning, unless this thread has already emitted the same message. */
@@ -63,17 +118,6 @@ export function warnOnce(code: string, message: string): void {
   warned.add(message);
   // The simulator also runs in a browser, which has no `process`.
   globalThis.process?.emitWarning(message, { type: 'ConclaveWarning', code });
-}
-
-function unknownOptions(options: unknown, names: object): UnknownOption[] {
-  if (typeof options !== 'object' || options === null || Array.isArray(options)) return [];
-  const given = options as Readonly<Record<string, unknown>>;
-  return Object.keys(given)
-    .filter((name) => !Object.hasOwn(names, name) && given[name] !== undefined)
-    .map((name) => {
-      const meant = Object.keys(names).find((it) => given[it] === undefined && isNear(name, it));
-      return { name, meant };
-    });
 }
 
 /** Whether a name is probably a misspelling of the option. */

@@ -61,7 +61,7 @@ import {
 } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
 import { listOf } from '../support/list-of.js';
-import { warnOfUnknownOptions } from '../support/misspelt.js';
+import { checkOptions } from '../support/misspelt.js';
 import { setImmediate } from '../support/timers.js';
 import type { Interest } from '../trace/event-ring.js';
 import { drainThreads } from './drain.js';
@@ -268,15 +268,15 @@ export class ActorSystem {
    * if the name is taken. Rejects with `ACTOR_FAILED` if the actor cannot boot, which frees the
    * name.
    */
-  spawn(spec: ActorSpec & ThreadOptions): Promise<void> {
-    warnOfUnknownOptions('spawn', spec, { ...SPEC_OPTIONS, ...THREAD_OPTIONS });
+  async spawn(spec: ActorSpec & ThreadOptions): Promise<void> {
+    checkOptions('spawn', spec, { ...SPEC_OPTIONS, ...THREAD_OPTIONS });
     return this.#spawn([spec], spec);
   }
 
   /** Starts several actors in one thread. They crash, pause and restart together. */
   async spawnTogether(specs: readonly ActorSpec[], options: ThreadOptions = {}): Promise<void> {
-    for (const spec of specs) warnOfUnknownOptions('an actor of spawnTogether', spec, SPEC_OPTIONS);
-    warnOfUnknownOptions('spawnTogether', options, THREAD_OPTIONS);
+    for (const spec of specs) checkOptions('an actor of spawnTogether', spec, SPEC_OPTIONS);
+    checkOptions('spawnTogether', options, THREAD_OPTIONS);
     await this.#spawn(specs, options);
   }
 

@@ -3,13 +3,13 @@
 import type { ResourceLimits } from '../host/actor-thread-pool.js';
 import { DEFAULT_SUPERVISION } from '../host/supervision.js';
 import type { ActorSpec, ActorSystemOptions, ThreadOptions } from '../host/system-options.js';
-import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
+import { BOOLEAN, checkOptions, type NamesOf, STRING } from '../support/misspelt.js';
 
 export const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   network: 0,
   namesMax: 0,
-  dataDir: 0,
-  fsync: 0,
+  dataDir: STRING,
+  fsync: BOOLEAN,
   recording: 0,
   epochMicros: 0,
   server: 0,
@@ -60,14 +60,14 @@ const LIMITS: NamesOf<ResourceLimits> & { codeRangeSizeMb: 0 } = {
   codeRangeSizeMb: 0,
 };
 
-/** Warns of unknown names in the nested options of a thread. */
+/** Throws `USAGE` for unknown names in the nested options of a thread. */
 export function checkThreadOptions({ limits, supervision }: ThreadOptions): void {
-  warnOfUnknownOptions('limits', limits, LIMITS);
-  warnOfUnknownOptions('supervision', supervision, DEFAULT_SUPERVISION);
+  checkOptions('limits', limits, LIMITS);
+  checkOptions('supervision', supervision, DEFAULT_SUPERVISION);
 }
 
-/** Throws `USAGE` for a misspelt option, and suggests the correct name. */
+/** Throws `USAGE` for an unknown or invalid option. */
 export function assertSpelt(options: ActorSystemOptions): void {
-  refuseMisspelt('ActorSystem.start', options, SYSTEM_OPTIONS);
-  refuseMisspelt('network', options.network, NETWORK_OPTIONS);
+  checkOptions('ActorSystem.start', options, SYSTEM_OPTIONS);
+  checkOptions('network', options.network, NETWORK_OPTIONS);
 }

@@ -4,7 +4,7 @@ import type { AnyActorLogic, AnyEventObject, AnyStateMachine } from 'xstate';
 import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX, keyOf } from '../../../actors/durable/protocol.js';
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import { catalogOf, isMachine, machinesIn } from '../../runtime/xstate/internals.js';
 import type { Definition, Migrate } from './definition.js';
 import type { HostSettings, RetryPolicy } from './ports.js';
@@ -32,7 +32,7 @@ export type Machines = Readonly<Record<string, AnyStateMachine>>;
  *
  * @example
  * const charge: RetryOptions = { maxAttempts: 5, backoff: { initialMs: 200 }, timeoutMs: 10_000 };
- * const durable = await startDurable({ machines: { order }, retries: { charge } });
+ * const durable = await startDurable({ machines: { order }, retries: { charge }, memory: true });
  */
 export interface RetryOptions {
   /** The number of attempts, including the first, up to 1,000; default 3. */
@@ -254,7 +254,7 @@ function historyOf(option: boolean | HistoryOptions): HostSettings['history'] {
   if (typeof given !== 'object' || Array.isArray(option)) {
     throw usage('history must be a boolean, or an object such as { maxSteps: 100 }');
   }
-  refuseMisspelt('history', given, { maxSteps: 0, maxBytes: 0, eventData: 0 });
+  checkOptions('history', given, { maxSteps: 0, maxBytes: 0, eventData: 0 });
   const {
     maxSteps = DEFAULT_HISTORY.maxSteps,
     maxBytes = DEFAULT_HISTORY.maxBytes,
@@ -294,7 +294,7 @@ function retriesOf(
       throw usage(`${option} names no promise in setup({ actors }) or in 'actors'; ${advice}`);
     }
     checkObject(option, given, '{ maxAttempts: 5 }');
-    refuseMisspelt(option, given, { maxAttempts: 0, backoff: 0, timeoutMs: 0, isRetryable: 0 });
+    checkOptions(option, given, { maxAttempts: 0, backoff: 0, timeoutMs: 0, isRetryable: 0 });
     const { maxAttempts = 3, backoff = {}, timeoutMs, isRetryable = () => true } = given;
     integer(`${option}.maxAttempts`, maxAttempts, 1, 1_000);
     if (timeoutMs !== undefined) integer(`${option}.timeoutMs`, timeoutMs, 1, DELAY_MS_MAX);
@@ -316,7 +316,7 @@ function backoffOf(
     return { ...backoffOf(option, {}), backoff };
   }
   checkObject(option, backoff, '{ initialMs: 1000 }, or a function of the attempt and the error');
-  refuseMisspelt(option, backoff, { initialMs: 0, factor: 0, maxMs: 0 });
+  checkOptions(option, backoff, { initialMs: 0, factor: 0, maxMs: 0 });
   const { initialMs = 1_000, factor = 2, maxMs = Math.max(60_000, initialMs) } = backoff;
   integer(`${option}.initialMs`, initialMs, 0, DELAY_MS_MAX);
   integer(`${option}.maxMs`, maxMs, 0, DELAY_MS_MAX);

@@ -1,7 +1,7 @@
 /** The functions that a machine's own code may call. */
 import type { ActorRef, AnyEventObject, EventObject, Snapshot } from 'xstate';
 import { usage } from '../../runtime/support/errors.js';
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import { SHUTDOWN } from './definition.js';
 import { checkedCreation, checkedKey } from './options.js';
 import { referenceTo } from './xstate/isolated-system.js';
@@ -23,7 +23,7 @@ export function instanceRef<Event extends EventObject = AnyEventObject>(
   options: { readonly create?: boolean | { readonly input?: unknown } } = {},
 ): ActorRef<Snapshot<unknown>, Event> {
   const key = checkedKey(machine, id);
-  refuseMisspelt('instanceRef', options, { create: 0 });
+  checkOptions('instanceRef', options, { create: 0 });
   const create = checkedCreation(options.create);
   const reference = referenceTo({ key, actor: 0, ...(create && { create }) }, () => {
     throw usage(`cannot call send() on a reference to ${key}; use the action sendTo`);

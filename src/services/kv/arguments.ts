@@ -3,8 +3,6 @@
  * later, and could only describe the encoded bytes.
  */
 import { ConclaveError } from '../../runtime/support/errors.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
-import { CONDITIONS } from '../../store/clients/conditions.js';
 import { byteStringOf } from './entries/keys.js';
 
 /** A value to store: bytes, or a string, which is stored as UTF-8. */
@@ -23,43 +21,12 @@ export function checkedKey(key: string): string {
   return byteStringOf(checkedName(key));
 }
 
-/** Like `refuseMisspelt`. It also refuses `list('users/')`, which would list every key. */
-export function checkOptions<T extends object>(where: string, options: T, names: NamesOf<T>): void {
-  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    throw new ConclaveError('USAGE', `${where} takes { ${Object.keys(names).join(', ')} }`);
-  }
-  refuseMisspelt(where, options, names);
-}
-
-const RANGE = 'use prefix, or after and leave the loop at the last key that you need';
-const EXPIRING = 'use atomic with puts: [{ key, value, ttlMs }]';
-
 /**
- * The options that other stores have in these methods, and the calls that replace them here. Unlike
- * `refuseConditions`, this table also refuses a `revision` that is false or empty.
+ * The options of a write, or undefined if `map` or `forEach` has called the method. Those pass an
+ * index or a key as the options, and then their collection.
  */
-const MISPLACED_OPTIONS = {
-  put: { revision: CONDITIONS.revision },
-  delete: { revision: CONDITIONS.revision },
-  list: { start: RANGE, end: RANGE },
-  putIf: { ttlMs: EXPIRING },
-  atomic: { ttlMs: EXPIRING },
-};
-
-/** Refuses the unknown options that would change or return the wrong data if they were ignored. */
-export function refuseMisplaced(method: keyof typeof MISPLACED_OPTIONS, options: unknown): void {
-  if (!options) return;
-  for (const [name, advice] of Object.entries(MISPLACED_OPTIONS[method])) {
-    const value = (options as Record<string, unknown>)[name];
-    // A revision of null is a condition too: it requires a missing key.
-    if (value === undefined || (value === null && name !== 'revision')) continue;
-    throw new ConclaveError('USAGE', `${method} has no option '${name}': ${advice}`);
-  }
-}
-
-/** `map` and `forEach` pass an index or a key, and then their collection, as extra arguments. */
-export function isCollection(argument: unknown): boolean {
-  return Symbol.iterator in Object(argument);
+export function unlessIterated<T>(options: T, collection: unknown): T | undefined {
+  return collection !== undefined && Symbol.iterator in Object(collection) ? undefined : options;
 }
 
 /** UTF-8 cannot encode a lone surrogate: distinct keys would collide and values would change. */
@@ -79,7 +46,7 @@ export function checkedVersion(version: number): number {
 /** Validates a TTL and converts it to whole microseconds. */
 export function ttlMicrosOf(ttlMs: number): number {
   const micros = Math.round(ttlMs * 1000);
-  if (Number.isSafeInteger(micros) && micros > 0) return micros;
+  if (typeof ttlMs === 'number' && Number.isSafeInteger(micros) && micros > 0) return micros;
   throw new ConclaveError('USAGE', `ttlMs must be a number of milliseconds above 0, not ${ttlMs}`);
 }
 

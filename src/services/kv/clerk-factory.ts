@@ -1,7 +1,7 @@
 /** Creates the clerks of one store, which share an endpoint, a lock hub and a watch hub. */
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { BOOLEAN, checkOptions } from '../../runtime/support/misspelt.js';
 import type { Notifications, StoreAccess } from '../../store/store-access.js';
-import { Clerk, type ClerkHost, type ClerkOptions } from './clerk.js';
+import { CLERK_OPTIONS, Clerk, type ClerkHost, type ClerkOptions } from './clerk.js';
 import type { ClerkRuntime } from './clerk-runtime.js';
 import { WatchHub } from './entries/watch-hub.js';
 import { type OpenWatch, Watcher } from './entries/watcher.js';
@@ -54,7 +54,7 @@ export class ClerkFactory {
   }
 
   clerk(options: StoreClerkOptions): Clerk {
-    refuseMisspelt('clerk', options, { timeoutMs: true, reads: true, ownEndpoint: true });
+    checkOptions('clerk', options, { ...CLERK_OPTIONS, ownEndpoint: BOOLEAN });
     const { ownEndpoint = false, ...rest } = options;
     return new Clerk(ownEndpoint ? this.#newRouter() : this.#sharedRouter(), rest, this.#host);
   }

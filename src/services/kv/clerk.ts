@@ -25,25 +25,30 @@ import { decodeCommit, decodeTtlMs, encodeOperation } from '../../../actors/kv/e
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import {
+  BOOLEAN,
+  checkCallOptions,
+  checkOptions,
+  type NamesOf,
+  NUMBER,
+  ValueRule,
+} from '../../runtime/support/misspelt.js';
 import { runAsync, tryAsync } from '../../runtime/support/promises.js';
 import {
   failure,
   limitsOf,
+  REQUEST_OPTIONS,
   type RequestOptions,
   withCloseReason,
 } from '../../store/clients/base-client.js';
-import { refuseConditions } from '../../store/clients/conditions.js';
 import { type CapacityCheck, shortageError } from '../../store/replicas/shortage.js';
 import {
   bytesOf,
   checkedKey,
   checkedName,
   checkedVersion,
-  checkOptions,
   expiryOf,
-  isCollection,
-  refuseMisplaced,
+  unlessIterated,
   type Value,
 } from './arguments.js';
 import type { ClerkRuntime } from './clerk-runtime.js';
@@ -71,16 +76,14 @@ import {
   type Transaction,
 } from './transaction.js';
 
-/** `delete` refuses a second argument of these types, which the caller may mean as a version. */
-const VERSION_TYPES = new Set(['number', 'bigint', 'string']);
-const ENTRY_OPTIONS = { bytes: 0, timeoutMs: 0, signal: 0 };
-const PUT_OPTIONS = { ttlMs: 0, keepTtl: 0, timeoutMs: 0, signal: 0 };
-const ATOMIC_OPTIONS = { returnRevision: 0, timeoutMs: 0, signal: 0 };
+const ENTRY_OPTIONS = { bytes: BOOLEAN, ...REQUEST_OPTIONS };
+const PUT_OPTIONS = { ttlMs: 0, keepTtl: BOOLEAN, ...REQUEST_OPTIONS };
+const ATOMIC_OPTIONS = { returnRevision: BOOLEAN, ...REQUEST_OPTIONS };
 const WATCH_OPTIONS = {
   prefix: 0,
   cursor: 0,
-  bytes: 0,
-  transactions: 0,
+  bytes: BOOLEAN,
+  transactions: BOOLEAN,
   contactTimeoutMs: 0,
   signal: 0,
 };
@@ -99,6 +102,11 @@ export interface ClerkOptions {
    */
   readonly reads?: 'index' | 'log';
 }
+
+export const CLERK_OPTIONS: NamesOf<ClerkOptions> = {
+  timeoutMs: NUMBER,
+  reads: new ValueRule("'index' or 'log'", (it) => it === 'index' || it === 'log'),
+};
 
 /** The options of `Clerk.put`. */
 export interface PutOptions extends RequestOptions {
@@ -191,11 +199,8 @@ export class Clerk {
    * await clerk.put('cache/x', 'v', { ttlMs: 60_000 });
    */
   put(key: string, value: Value, options?: PutOptions): Promise<number>;
-  put(key: string, value: Value, options?: PutOptions, collection?: unknown): Promise<number> {
-    if ((typeof options === 'number' || typeof options === 'bigint') && !isCollection(collection)) {
-      const message = 'put takes no number: pass { ttlMs } for a TTL, or use putIf for a version';
-      return this.#Promise.reject(usage(message));
-    }
+  put(key: string, value: Value, given?: PutOptions, collection?: unknown): Promise<number> {
+    const options = unlessIterated(given, collection);
     const limits = options && { timeoutMs: options.timeoutMs, signal: options.signal };
     const command = () => this.#putCommand(key, value, options);
     const decode = options?.keepTtl ? this.#committedVersionIn : this.#versionIn;
@@ -229,8 +234,7 @@ export class Clerk {
     options?: RequestOptions,
   ): Promise<PutIfResult> {
     return tryAsync(this.#Promise, () => {
-      refuseConditions('putIf', options);
-      refuseMisplaced('putIf', options);
+      checkOptions('putIf', options, REQUEST_OPTIONS);
       const bytes = encodePutIf(this.#writable(key), bytesOf(value), checkedVersion(version));
       const limits = limitsOf('putIf', options, this.#options.timeoutMs);
       const client = this.#router.of(key);
@@ -245,15 +249,9 @@ export class Clerk {
 
   /** Deletes a key. Resolves with whether it existed. */
   delete(key: string, options?: RequestOptions): Promise<boolean>;
-  delete(key: string, options?: RequestOptions, collection?: unknown): Promise<boolean> {
-    if (VERSION_TYPES.has(typeof options) && !isCollection(collection)) {
-      const message = 'delete takes no version: for a conditional delete, use atomic';
-      return this.#Promise.reject(usage(message));
-    }
-    const command = () => {
-      refuseMisplaced('delete', options);
-      return encodeDelete(checkedName(key));
-    };
+  delete(key: string, given?: RequestOptions, collection?: unknown): Promise<boolean> {
+    const options = unlessIterated(given, collection);
+    const command = () => encodeDelete(checkedName(key));
     return this.#ask('delete', key, options, 'once', command, decodeDeleted);
   }
 
@@ -320,9 +318,7 @@ export class Clerk {
     options?: AtomicOptions,
   ): Promise<{ ok: boolean }> {
     return tryAsync(this.#Promise, () => {
-      refuseConditions('the second argument of atomic', options);
-      refuseMisplaced('atomic', options);
-      warnOfUnknownOptions('atomic', options, ATOMIC_OPTIONS);
+      checkOptions('atomic', options, ATOMIC_OPTIONS);
       const { returnRevision, timeoutMs } = options ?? {};
       const operation = atomicOperation(transaction, { returnRevision });
       const shard = shardOfAtomic(operation, this.#router.shards);
@@ -348,7 +344,6 @@ export class Clerk {
     options: KeyListOptions<Bytes> = {},
   ): AsyncIterableIterator<Entry<ReadValue<Bytes>>> & AsyncDisposable {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
-      refuseMisplaced('list', options);
       checkOptions('list', options, { prefix: 0, after: 0, limit: 0, ...ENTRY_OPTIONS });
       const { prefix = '', limit, bytes, timeoutMs = this.#options.timeoutMs } = options;
       const after = options.after === undefined ? undefined : checkedKey(options.after);
@@ -397,7 +392,6 @@ export class Clerk {
     options: Partial<ClaimOptions> = {},
   ): Promise<KeptKey | undefined> {
     return tryAsync(this.#Promise, () => {
-      refuseConditions('keepAlive', options, { except: 'ifMissing' });
       const context = this.#lockContext(this.#writable(key));
       const accepted = (result: Uint8Array) => this.#accepted(result);
       return runAsync(this.#Promise, keepKey({ key, value, options }, context, accepted));
@@ -407,16 +401,14 @@ export class Clerk {
   /** Returns a handle to the named lock, without acquiring it. */
   lock(name: string): Lock;
   lock(name: string, misplaced?: object): Lock {
-    refuseConditions('lock', misplaced);
-    warnOfUnknownOptions('lock', misplaced, {});
+    checkCallOptions('lock', misplaced, {});
     return new Lock(checkedName(name), this.#lockContext(name));
   }
 
   /** Returns a handle to the named election, without campaigning. */
   election(name: string): Election;
   election(name: string, misplaced?: object): Election {
-    refuseConditions('election', misplaced);
-    warnOfUnknownOptions('election', misplaced, {});
+    checkCallOptions('election', misplaced, {});
     return new Election(checkedName(name), this.#lockContext(name));
   }
 
@@ -459,7 +451,7 @@ export class Clerk {
     options: EntryOptions<Bytes> | undefined,
   ): Promise<(Entry<ReadValue<Bytes>> | null)[]> {
     return tryAsync(this.#Promise, () => {
-      warnOfUnknownOptions(method, options, ENTRY_OPTIONS);
+      checkCallOptions(method, options, ENTRY_OPTIONS);
       const timeoutMs = options?.timeoutMs ?? this.#options.timeoutMs;
       return readEntries(
         { router: this.#router, loop: this.#host.runtime.loop, timeoutMs },
@@ -470,9 +462,7 @@ export class Clerk {
   }
 
   #putCommand(key: string, value: Value, options: PutOptions | undefined): Uint8Array {
-    refuseConditions('put', options);
-    refuseMisplaced('put', options);
-    if (options) warnOfUnknownOptions('put', options, PUT_OPTIONS);
+    checkOptions('put', options, PUT_OPTIONS);
     const ttlMs = options?.ttlMs ?? undefined;
     const keepTtl = options?.keepTtl;
     if (ttlMs === undefined && !keepTtl) return encodePut(this.#writable(key), bytesOf(value));
@@ -538,7 +528,8 @@ export class Clerk {
     decode: (result: Uint8Array) => T,
   ): Promise<T> {
     try {
-      if (kind === 'once') refuseConditions(method, options);
+      // A write refuses a number too, which the caller may mean as a TTL or a version.
+      if (kind === 'once') checkOptions(method, options, REQUEST_OPTIONS);
       const bytes = encode();
       const limits = limitsOf(method, options, this.#options.timeoutMs);
       return this.#router.of(key).result(kind, bytes, decode, limits[0], limits[1]);

@@ -8,10 +8,9 @@ import { lockKey } from '../../../actors/kv/key-order.js';
 import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { EventLoop } from '../../runtime/support/event-loop.js';
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkCallOptions, checkOptions } from '../../runtime/support/misspelt.js';
 import { type AsyncBody, awaited, runAsync, tryAsync } from '../../runtime/support/promises.js';
-import type { RequestOptions } from '../../store/clients/base-client.js';
-import { refuseConditions } from '../../store/clients/conditions.js';
+import { REQUEST_OPTIONS, type RequestOptions } from '../../store/clients/base-client.js';
 import type { ContactOptions } from './entries/contact-monitor.js';
 import { byteStringOf } from './entries/keys.js';
 import type { Source } from './entries/query.js';
@@ -86,8 +85,7 @@ export class Election {
   /** Waits until this candidate becomes the leader. */
   campaign(options: CampaignOptions): Promise<Leadership> {
     return tryAsync(this.#context.runtime.Promise, () => {
-      refuseConditions('campaign', options);
-      refuseMisspelt('campaign', options, { value: true, ttlMs: true, signal: true });
+      checkOptions('campaign', options, { value: true, ttlMs: true, signal: true });
       const { value, ttlMs = TTL_MS, signal } = options;
       if (typeof value !== 'string') throw usage(`value must be a string, not ${typeof value}`);
       const acquired = this.#lock.acquire({ ttlMs, owner: value, signal });
@@ -113,7 +111,7 @@ export class Election {
     options?: Abortable & ContactOptions,
   ): AsyncIterableIterator<Leader | null> & AsyncDisposable {
     return new SourceIterator(this.#context.client, signalOf(options), (onReady) => {
-      refuseMisspelt('watch', options, { contactTimeoutMs: true, signal: true });
+      checkOptions('watch', options, { contactTimeoutMs: true, signal: true });
       const contactTimeoutMs = options?.contactTimeoutMs;
       const prefix = lockKey(byteStringOf(this.#lock.name));
       return leadersOf(this.#context.watch({ prefix, contactTimeoutMs }, onReady));
@@ -203,7 +201,7 @@ export class Leadership implements Leader {
   /** Steps down, so that the next candidate becomes leader. */
   resign(options?: RequestOptions): Promise<void> {
     return tryAsync(this.#Promise, () => {
-      refuseConditions('resign', options);
+      checkCallOptions('resign', options, REQUEST_OPTIONS);
       this.#renewer.end('it has resigned');
       return this.#held.release(options).then(() => {});
     });

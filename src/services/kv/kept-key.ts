@@ -1,14 +1,16 @@
 /** `Clerk.keepAlive`: a key that exists for as long as its owner runs. */
+
 import {
   decodeCommit,
   decodePutRevision,
   encodeOperation,
 } from '../../../actors/kv/entry-commands.js';
 import { abortable, signalOf } from '../../runtime/support/aborted.js';
-import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import { BOOLEAN, checkOptions, NUMBER } from '../../runtime/support/misspelt.js';
 import { type AsyncBody, awaited } from '../../runtime/support/promises.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
-import { bytesOf, checkedKey, checkOptions, ttlMicrosOf, type Value } from './arguments.js';
+import { bytesOf, checkedKey, ttlMicrosOf, type Value } from './arguments.js';
 import { KeyLease } from './entries/key-lease.js';
 import { KeyRestorer } from './entries/key-restorer.js';
 import { msToRenewal, Renewer } from './entries/renewer.js';
@@ -66,14 +68,13 @@ export function* keepKey(
 ): AsyncBody<KeptKey | undefined> {
   checkOptions('keepAlive', options, {
     ttlMs: 0,
-    ifMissing: 0,
-    restore: 0,
-    timeoutMs: 0,
+    ifMissing: BOOLEAN,
+    restore: BOOLEAN,
+    timeoutMs: NUMBER,
     signal: 0,
   });
   const { runtime, client } = context;
   const { ttlMs = TTL_MS, ifMissing, restore = false, timeoutMs = context.timeoutMs } = options;
-  if (typeof restore !== 'boolean') throw usage(`restore must be a boolean, not ${typeof restore}`);
   const signal = signalOf(options);
   const write = { key: checkedKey(key), ttlMicros: ttlMicrosOf(ttlMs) };
   const put = { ...write, value: bytesOf(value), keepsTtl: false };

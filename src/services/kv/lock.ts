@@ -13,10 +13,9 @@ import {
 } from '../../../actors/kv/commands.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { hasCode } from '../../runtime/support/errors.js';
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { BOOLEAN, checkOptions, NUMBER, STRING } from '../../runtime/support/misspelt.js';
 import { tryAsync } from '../../runtime/support/promises.js';
 import { type BaseClient, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
-import { refuseConditions } from '../../store/clients/conditions.js';
 import { ttlMicrosOf } from './arguments.js';
 import type { ClerkRuntime } from './clerk-runtime.js';
 import { GUARANTEED_SHARE } from './entries/renewer.js';
@@ -79,7 +78,7 @@ export interface LockContext {
 }
 
 const TTL_MS = 10_000;
-const OPTIONS = { ttlMs: 0, timeoutMs: 0, signal: 0, owner: 0, releaseOnClose: 0 };
+const OPTIONS = { ttlMs: 0, timeoutMs: NUMBER, signal: 0, owner: STRING, releaseOnClose: BOOLEAN };
 
 /**
  * A named lock with a TTL, fencing tokens and a first-come, first-served queue.
@@ -138,8 +137,7 @@ export class Lock {
   }
 
   #attempt(options: AcquireOptions, isWaiting: boolean, timeoutMs = Number.POSITIVE_INFINITY) {
-    refuseConditions('a lock', options);
-    refuseMisspelt('a lock', options, OPTIONS);
+    checkOptions('a lock', options, OPTIONS);
     const { ttlMs = TTL_MS, owner = this.#owner, releaseOnClose = true } = options;
     const { storeClient: client, session, runtime } = this.#context;
     return new LockAttempt({
@@ -173,7 +171,6 @@ export class Lock {
       },
       renew: (nextMs = ttlMs, options?: RequestOptions): Promise<boolean> =>
         this.#try(() => {
-          refuseConditions('renew', options);
           const askedMs = runtime.elapsedMs();
           const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
           const limits = limitsOf('renew', options, this.renewalMs());
@@ -186,7 +183,6 @@ export class Lock {
         }),
       release: (options?: RequestOptions): Promise<boolean> =>
         this.#try(() => {
-          refuseConditions('release', options);
           const limits = limitsOf('release', options, timeoutMs);
           return client.result('once', release, decodeWasHeld, ...limits).then((wasHeld) => {
             session.delete(claim);

@@ -8,12 +8,12 @@ import type { ActorSystemOptions } from '../../runtime/host/system-options.js';
 import type { Network } from '../../runtime/router/network.js';
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
 import { notificationsOf } from '../../store/store-access.js';
-import { Clerk, type ClerkOptions } from './clerk.js';
+import { CLERK_OPTIONS, Clerk, type ClerkOptions } from './clerk.js';
 import { WatchHub } from './entries/watch-hub.js';
 import { type OpenWatch, Watcher } from './entries/watcher.js';
 import { groupRouter, type KeyRouter } from './key-router.js';
@@ -41,7 +41,7 @@ export interface KvServerOptions {
  * await server.close();
  */
 export async function startKvServer(options: KvServerOptions = {}): Promise<KvServer> {
-  warnOfUnknownOptions('startKvServer', options, { network: 0, signal: 0 });
+  checkOptions('startKvServer', options, { network: 0, signal: 0 });
   return abortableStart('startKvServer', signalOf(options), () => start(options));
 }
 
@@ -84,7 +84,7 @@ export class KvServer {
 
   /** Creates a clerk in this thread, with its own network endpoint. */
   clerk(options: ClerkOptions = {}): Clerk {
-    warnOfUnknownOptions('clerk', options, { timeoutMs: 0, reads: 0 });
+    checkOptions('clerk', options, CLERK_OPTIONS);
     const router = this.#newRouter(`clerk-${this.#clerks.length + 1}`);
     const host = { runtime: THREAD_RUNTIME, locks: this.#locks, watch: this.#watch };
     const clerk = new Clerk(router, options, host);

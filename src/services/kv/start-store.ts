@@ -1,7 +1,7 @@
 /** `startStore()`: the key/value store, replicated on worker threads, in one group or in shards. */
 
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions, FUNCTION, type NamesOf, NUMBER } from '../../runtime/support/misspelt.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
 import {
   CONNECT_OPTIONS,
@@ -55,12 +55,12 @@ export interface StoreOptions
 
 export const STORE_OPTIONS: NamesOf<StoreOptions> = {
   ...GROUP_OPTIONS,
-  groups: 0,
-  shards: 0,
-  balanceMs: 0,
-  threads: 0,
+  groups: NUMBER,
+  shards: NUMBER,
+  balanceMs: NUMBER,
+  threads: NUMBER,
   attach: 0,
-  diskSpace: 0,
+  diskSpace: FUNCTION,
   maxMemory: 0,
   ...JOIN_OPTIONS,
 };
@@ -77,7 +77,7 @@ export const STORE_OPTIONS: NamesOf<StoreOptions> = {
  * await store.close();
  */
 export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
-  refuseMisspelt('startStore', options, STORE_OPTIONS);
+  checkOptions('startStore', options, STORE_OPTIONS);
   return abortableStart('startStore', signalOf(options), async () => {
     return new KvStore(await ownOrAttach(KV_CONTENT, 'caller', options));
   });
@@ -94,7 +94,7 @@ export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
  * await store.close();
  */
 export async function connectStore(options: ConnectOptions): Promise<KvStore> {
-  refuseMisspelt('connectStore', options, CONNECT_OPTIONS);
+  checkOptions('connectStore', options, CONNECT_OPTIONS);
   return abortableStart('connectStore', signalOf(options), async () => {
     return new KvStore(await connectToServers(KV_CONTENT.name, 'caller', options ?? {}));
   });
@@ -104,7 +104,7 @@ export async function connectStore(options: ConnectOptions): Promise<KvStore> {
  * A running replicated key/value store. It creates clerks and controls its replicas.
  *
  * @example
- * const store = await startStore({ replicas: 3 });
+ * const store = await startStore({ replicas: 3, memory: true });
  * await store.kill(store.leader()); // the other two replicas elect a new leader
  * await store.clerk().put('k', 'v');
  * await store.close();

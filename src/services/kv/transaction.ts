@@ -8,10 +8,9 @@ import {
 } from '../../../actors/kv/entry-commands.js';
 import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { BOOLEAN, checkOptions } from '../../runtime/support/misspelt.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
-import { refuseConditions } from '../../store/clients/conditions.js';
-import { bytesOf, checkedKey, checkOptions, expiryOf, type Value } from './arguments.js';
+import { bytesOf, checkedKey, expiryOf, type Value } from './arguments.js';
 import { hashTagOf, keyTextOf, shardOfKey } from './entries/keys.js';
 import { type Entry, entryIn, type ReadValue, type ValueOptions } from './entries/listing.js';
 import { type QueryPorts, queryPage } from './entries/query.js';
@@ -71,7 +70,7 @@ const NOT_A_CHECK =
 const PUT_ADVICE =
   'put the condition into the checks of atomic, as { key, revision }, with null for a missing ' +
   'key; to write without a condition, pass only { key, value }';
-const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0, keepTtl: 0 };
+const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0, keepTtl: BOOLEAN };
 const ENTRY_FIELDS = { ...PUT_FIELDS, revision: 0 };
 
 /** Returns the smaller command `atomic` if that is enough. Throws `USAGE` or `LIMIT`. */
@@ -79,12 +78,9 @@ export function atomicOperation(
   transaction: Transaction<KeyCheck | LockCheck>,
   { returnRevision }: AtomicOptions,
 ): AtomicOperation {
-  refuseConditions('a transaction', transaction, { except: 'checks' });
   checkOptions('atomic', transaction, { checks: 0, puts: 0, deletes: 0 });
-  // A promise has no lists, so it would succeed as an empty transaction.
-  if (transaction instanceof Promise) throw usage('atomic was given a promise: await it first');
   const { checks = [], puts = [], deletes = [], ...others } = transaction;
-  // Ignoring a misnamed list would skip its checks or its writes.
+  // A misnamed list is refused even if it is undefined, because the next call may fill it.
   for (const name of Object.keys(others)) throw usage(`a transaction has no list '${name}'`);
   const keyChecks = checkedList('checks', checks).filter(isKeyCheck);
   const operation = {
@@ -99,10 +95,7 @@ export function atomicOperation(
       const expiry = expiryOf(it?.ttlMs, it?.keepTtl);
       return { key: checkedKey(it?.key), value: bytesOf(it.value), ...expiry };
     }),
-    deletes: checkedList('deletes', deletes).map((key) => {
-      refuseConditions('a delete of atomic', key);
-      return checkedKey(key);
-    }),
+    deletes: checkedList('deletes', deletes).map(checkedKey),
   } as const;
   const written = new Set<string>();
   for (const key of [...puts.map((it) => it.key), ...deletes]) {
@@ -146,9 +139,10 @@ function checkPutFields(puts: Required<Transaction>['puts'], checks: readonly Ke
       checks.some(
         (it) => it.revision === put.revision && (it.revision !== null || it.key === put.key),
       );
-    const except = isChecked ? 'revision' : undefined;
-    refuseConditions('a put of atomic', put, { except, advice: PUT_ADVICE });
-    refuseMisspelt('a put of atomic', put, isChecked ? ENTRY_FIELDS : PUT_FIELDS);
+    if ('revision' in put && put.revision !== undefined && !isChecked) {
+      throw usage(`a put of atomic has no option 'revision': ${PUT_ADVICE}`);
+    }
+    checkOptions('a put of atomic', put, isChecked ? ENTRY_FIELDS : PUT_FIELDS);
   }
 }
 

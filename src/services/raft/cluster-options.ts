@@ -2,8 +2,16 @@
 import type { RaftOptions } from '../../../machines/raft/state.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import type { PresetName } from '../../runtime/router/presets.js';
-import { type NamesOf, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import {
+  BOOLEAN,
+  checkOptions,
+  FUNCTION,
+  type NamesOf,
+  NUMBER,
+  STRING,
+} from '../../runtime/support/misspelt.js';
 import { moduleUrl } from '../../runtime/support/user-module.js';
+import { ELECTION_RANGE } from '../../store/replicas/options.js';
 import type { NodeState } from './node-protocol.js';
 import { type ResolvedService, SERVICE, type ServiceSpec } from './service.js';
 
@@ -17,9 +25,9 @@ export type NodeRef = NodeName | PromiseLike<NodeName>;
 export interface RaftClusterOptions {
   /** The number of nodes (named `n1`, `n2`, …), or a list of names. */
   readonly nodes: number | readonly NodeName[];
-  /** The directory for the nodes' logs; default: in memory. */
+  /** The directory for the nodes' logs; required, unless `memory` is true. */
   readonly dataDir?: string;
-  /** Keeps the logs in memory. Cannot be combined with `dataDir`. */
+  /** Keeps the logs in memory instead of in `dataDir`, so a stop loses all data; default false. */
   readonly memory?: boolean;
   /** Whether writes are synced to disk; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
@@ -48,16 +56,16 @@ export interface RaftClusterOptions {
 
 export const CLUSTER_OPTIONS: NamesOf<RaftClusterOptions> = {
   nodes: 0,
-  dataDir: 0,
-  memory: 0,
-  fsync: 0,
-  electionMs: 0,
-  heartbeatMs: 0,
-  timeoutMs: 0,
+  dataDir: STRING,
+  memory: BOOLEAN,
+  fsync: BOOLEAN,
+  electionMs: ELECTION_RANGE,
+  heartbeatMs: NUMBER,
+  timeoutMs: NUMBER,
   options: 0,
   service: 0,
   network: 0,
-  onEvent: 0,
+  onEvent: FUNCTION,
   signal: 0,
 };
 
@@ -72,7 +80,7 @@ export type RaftClusterEvent = SystemEvent | NodeStateEvent;
 
 export function resolveService(service: ServiceSpec | undefined): ResolvedService | undefined {
   if (service === undefined) return undefined;
-  warnOfUnknownOptions('service', service, { module: 0, exportName: 0, input: 0 });
+  checkOptions('service', service, { module: 0, exportName: 0, input: 0 });
   const { module, exportName = SERVICE, input } = service;
   return { module: moduleUrl(module), exportName, input };
 }

@@ -36,12 +36,11 @@ import {
 } from '../../runtime/support/aborted.js';
 import { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
-import { refuseMisspelt, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkCallOptions, checkOptions, TIMEOUT } from '../../runtime/support/misspelt.js';
 import { queueMicrotask, unixMs } from '../../runtime/support/timers.js';
 import { NETWORK_OPTIONS } from '../../runtime/system/system-names.js';
-import { IN_STATE_MACHINE, refuseConditions } from '../../store/clients/conditions.js';
 import { retryAdminRequest } from '../../store/replicas/admin-retry.js';
-import { nodeNames } from '../../store/replicas/options.js';
+import { checkStorage, nodeNames } from '../../store/replicas/options.js';
 import { Replicas, withCodeOfCause } from '../../store/replicas/replicas.js';
 import { SingleGroupLayout } from '../../store/topology/group-layout.js';
 import type { ApplyStream } from './apply-stream.js';
@@ -88,7 +87,7 @@ const NO_BYTES = new Uint8Array();
  * Runs a Raft cluster on worker threads, with methods to submit commands and inject faults.
  *
  * @example
- * const raft = await RaftCluster.start({ nodes: 3 });
+ * const raft = await RaftCluster.start({ nodes: 3, memory: true });
  * const { index } = await raft.submit('hello');
  * console.log(`committed at index ${index}`);
  * await raft.close();
@@ -112,13 +111,14 @@ export class RaftCluster {
    * with `USAGE`, or with the errors of `ActorSystem.start` and `ActorSystem.spawn`.
    */
   static async start(options: RaftClusterOptions): Promise<RaftCluster> {
-    refuseMisspelt('RaftCluster.start', options, CLUSTER_OPTIONS);
+    checkOptions('RaftCluster.start', options, CLUSTER_OPTIONS);
     return abortableStart('RaftCluster.start', signalOf(options), () => RaftCluster.#open(options));
   }
 
   static async #open(given: RaftClusterOptions): Promise<RaftCluster> {
     const names = nodeNames(given.nodes);
-    warnOfUnknownOptions('network', given.network, NETWORK_OPTIONS);
+    checkStorage(given);
+    checkOptions('network', given.network, NETWORK_OPTIONS);
     let cluster: RaftCluster | undefined;
     const onEvent = (event: SystemEvent): void => {
       if (cluster !== undefined) cluster.#track(event);
@@ -187,7 +187,6 @@ export class RaftCluster {
    * command's index and term. This does not guarantee that the command will commit.
    */
   async start(node: NodeRef, command: Command, options: Waiting = {}): Promise<ProposeResult> {
-    refuseConditions('start', options, IN_STATE_MACHINE);
     return this.#within('start', options, async ({ totalMs, signal }) => {
       const name = await node;
       signal?.throwIfAborted();
@@ -203,7 +202,6 @@ export class RaftCluster {
    */
   async propose(command: Command, options: Waiting = {}): Promise<Placed> {
     const bytes = bytesOf(command);
-    refuseConditions('propose', options, IN_STATE_MACHINE);
     return this.#within('propose', options, (deadline) => this.#propose(bytes, deadline));
   }
 
@@ -233,7 +231,6 @@ export class RaftCluster {
    */
   async submit(command: Command, options: Waiting = {}): Promise<Placed> {
     const bytes = bytesOf(command);
-    refuseConditions('submit', options, IN_STATE_MACHINE);
     return this.#within('submit', options, async (deadline) => {
       for (;;) {
         const placed = await this.#propose(bytes, deadline);
@@ -389,7 +386,7 @@ export class RaftCluster {
    */
   applied(node: NodeName, options: Abortable & { readonly from?: number } = {}): ApplyStream {
     this.#assertOpen();
-    warnOfUnknownOptions('applied', options, { from: 0, signal: 0 });
+    checkOptions('applied', options, { from: 0, signal: 0 });
     const { from = 1 } = options;
     return this.#link(node).stream(from, signalOf(options));
   }
@@ -497,8 +494,8 @@ export class RaftCluster {
   }
 
   /** Runs a public method with its timeout and its signal. */
-  #within<T>(method: string, options: Waiting, work: (deadline: Deadline) => Promise<T>) {
-    warnOfUnknownOptions(method, options, { timeoutMs: 0, signal: 0 });
+  async #within<T>(method: string, options: Waiting, work: (deadline: Deadline) => Promise<T>) {
+    checkCallOptions(method, options, { timeoutMs: TIMEOUT, signal: 0 });
     const deadline = new Deadline(options.timeoutMs ?? this.#timeoutMs, signalOf(options));
     return abortable(method, deadline.signal, () => work(deadline));
   }

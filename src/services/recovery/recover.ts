@@ -22,7 +22,7 @@ import { makeDirectories } from '../../runtime/storage/files/make-directories.js
 import { metadataMissing } from '../../runtime/storage/files/metadata-errors.js';
 import { type Abortable, interrupted, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, storageError, usage } from '../../runtime/support/errors.js';
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import { type VerifiedBackup, verifyFile } from '../../store/backup/backup-file.js';
 import {
@@ -90,7 +90,7 @@ export interface RecoveryResult {
  */
 export async function recover(options: RecoverOptions): Promise<RecoveryResult> {
   const names = { dataDir: 0, confirm: 0, output: 0, stateMachine: 0, certs: 0, signal: 0 };
-  refuseMisspelt('recover', options, names);
+  checkOptions('recover', options, names);
   const { dataDir, confirm, output } = options ?? {};
   if (typeof dataDir !== 'string' || (typeof confirm === 'function') === (output !== undefined)) {
     throw usage('recover() needs dataDir, and either the function confirm or an output');

@@ -11,11 +11,16 @@ import {
   signalOf,
 } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf } from '../../runtime/support/errors.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import {
+  BOOLEAN,
+  checkCallOptions,
+  checkOptions,
+  FUNCTION,
+  type NamesOf,
+} from '../../runtime/support/misspelt.js';
 import { moduleUrl } from '../../runtime/support/user-module.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
-import { type BaseClient, limitsOf } from '../../store/clients/base-client.js';
-import { IN_STATE_MACHINE, refuseConditions } from '../../store/clients/conditions.js';
+import { type BaseClient, limitsOf, REQUEST_OPTIONS } from '../../store/clients/base-client.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import type { CapacityMonitor } from '../../store/replicas/capacity.js';
 import { defaultMaxBytes, machineBytes } from '../../store/replicas/memory-space.js';
@@ -58,7 +63,7 @@ const OPTIONS: NamesOf<ReplicatedOptions> = {
   stateMachine: 0,
   codeVersion: 0,
   maxMemory: 0,
-  diskSpace: 0,
+  diskSpace: FUNCTION,
 };
 
 /**
@@ -105,7 +110,7 @@ const REPLAY_WARNING =
  * await bank.close();
  */
 export async function startReplicated(options: ReplicatedOptions): Promise<ReplicatedMachine> {
-  refuseMisspelt('startReplicated', options, OPTIONS);
+  checkOptions('startReplicated', options, OPTIONS);
   return abortableStart('startReplicated', signalOf(options), () => start(options));
 }
 
@@ -198,7 +203,7 @@ export class ReplicatedMachine extends StoreHandle {
     operation: Operation,
     options: OperationOptions = {},
   ): Promise<Result> {
-    refuseConditions('submit', options, IN_STATE_MACHINE);
+    checkCallOptions('submit', options, { ...REQUEST_OPTIONS, force: BOOLEAN });
     const bytes = bytesOf(operation, 'operation');
     const { force, ...limits } = typeof options === 'object' ? (options ?? {}) : {};
     if (force !== true) this.#capacity.assert();

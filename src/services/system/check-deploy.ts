@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
 import { ACTORS } from '../../runtime/storage/directory/actor-path.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { DeployReport } from '../durable/api/queries.js';
 import { requirePersist } from './application/placement.js';
@@ -43,7 +43,7 @@ export interface SystemDeployReport extends DeployReport {
 }
 
 export async function check(options: CheckDeployOptions): Promise<SystemDeployReport> {
-  refuseMisspelt('checkDeploy', options, { module: 0, backup: 0 });
+  checkOptions('checkDeploy', options, { module: 0, backup: 0 });
   const url = moduleUrlOf(options.module, 'checkDeploy needs the new module');
   const definition = await loadDefinition(url);
   requirePersist(definition);

@@ -11,7 +11,7 @@ import { NAMES_MAX_DEFAULT } from '../../runtime/router/thread-directory.js';
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { usage } from '../../runtime/support/errors.js';
 import { listOf } from '../../runtime/support/list-of.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import { queueMicrotask } from '../../runtime/support/timers.js';
 import { localPath } from '../../runtime/support/user-module.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
@@ -71,7 +71,7 @@ interface OpenSystem extends HostedSystem {
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
   const { onSummary, beforeStart, redirectsOutput, isDataTemporary, ...documented } = options;
-  refuseMisspelt('startSystem', documented, OPTIONS);
+  checkOptions('startSystem', documented, OPTIONS);
   return abortableStart('startSystem', signalOf(options), () => open(options));
 }
 

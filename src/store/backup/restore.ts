@@ -20,7 +20,7 @@ import {
   storageError,
   usage,
 } from '../../runtime/support/errors.js';
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import { type BackupInfo, type VerifiedBackup, verifyFile, verifyStream } from './backup-file.js';
 import {
   BACKUP_FILE,
@@ -67,7 +67,7 @@ export interface RestoreOptions extends VerifyOptions {
  * const { createdAt } = await verifyBackup({ from: 'store.backup' });
  */
 export async function verifyBackup(options: VerifyOptions): Promise<BackupInfo> {
-  refuseMisspelt('verifyBackup', options, { from: 0, signal: 0 });
+  checkOptions('verifyBackup', options, { from: 0, signal: 0 });
   const [source, signal] = [sourceOf(options), signalOf(options)];
   if (typeof source === 'string') return (await verifyFile(source, { signal })).info;
   for (const pieces = verifyStream(source, signal); ; ) {
@@ -87,7 +87,7 @@ export async function verifyBackup(options: VerifyOptions): Promise<BackupInfo> 
  * const store = await startStore({ dataDir: './restored' });
  */
 export async function restore(options: RestoreOptions): Promise<BackupInfo> {
-  refuseMisspelt('restore', options, { from: 0, dataDir: 0, signal: 0 });
+  checkOptions('restore', options, { from: 0, dataDir: 0, signal: 0 });
   const dataDir = options?.dataDir;
   const signal = signalOf(options);
   if (typeof dataDir !== 'string' || dataDir === '') {

@@ -16,7 +16,7 @@ import {
 import { CAPTURES_MAX, isLastChunk, PAUSE_MICROS_MAX } from '../../../actors/rsm/backup-source.js';
 import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import { performance, sleep, unixMs } from '../../runtime/support/timers.js';
 import type { BaseClient } from '../clients/base-client.js';
 import type { LogEvent } from '../telemetry/events.js';
@@ -67,12 +67,12 @@ export interface SubjectGroup {
 class AttemptFailed extends Error {}
 
 /** The `backup` method of every kind of store. */
-export function backUp(
+export async function backUp(
   subject: BackupSubject,
   destination: BackupDestination,
   options: Abortable | undefined,
 ): Promise<BackupInfo> {
-  warnOfUnknownOptions('backup', options, { signal: 0 });
+  checkOptions('backup', options, { signal: 0 });
   const signal = signalOf(options);
   return saveBackup(takeBackup(subject, signal), destination, signal);
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Certificates } from '../../runtime/gateway/certificates.js';
 import { parsePlace } from '../../runtime/gateway/place.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
-import type { NamesOf } from '../../runtime/support/misspelt.js';
+import { type NamesOf, NUMBER, STRING, ValueRule } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import { checkedName } from '../../runtime/system/servers.js';
 import { certificateNames } from '../../runtime/tls/tls-files.js';
@@ -33,11 +33,13 @@ export interface JoinOptions {
 }
 
 export const JOIN_OPTIONS: NamesOf<JoinOptions> = {
-  join: 0,
-  certs: 0,
-  peerPort: 0,
-  name: 0,
-  advertise: 0,
+  join: new ValueRule("a list of addresses, such as ['a:6370']", (it) => {
+    return Array.isArray(it) && it.every(STRING.accepts);
+  }),
+  certs: STRING,
+  peerPort: NUMBER,
+  name: STRING,
+  advertise: STRING,
 };
 
 /** Throws `USAGE`, or `INPUT` for an unusable certificate. */

@@ -4,7 +4,7 @@ import type { Done, Outcome, RequestKind } from '../../../actors/rsm/requests.js
 import { COMMAND_BYTES_MAX } from '../../../actors/rsm/wire.js';
 import { type Abortable, interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, type ErrorCode } from '../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkCallOptions, TIMEOUT } from '../../runtime/support/misspelt.js';
 
 /** The longest delay that a Node.js timer supports. */
 export const TIMEOUT_MS_MAX = 2 ** 31 - 1;
@@ -15,7 +15,7 @@ export interface RequestOptions extends Abortable {
   readonly timeoutMs?: number;
 }
 
-const REQUEST_OPTIONS = { timeoutMs: 0, signal: 0 };
+export const REQUEST_OPTIONS = { timeoutMs: TIMEOUT, signal: 0 };
 
 /**
  * Converts a caller's options to the last two arguments of `BaseClient.result`. `where` names
@@ -27,7 +27,7 @@ export function limitsOf(
   timeoutMs: number | undefined,
 ): readonly [timeoutMs: number | undefined, signal: AbortSignal | undefined] {
   if (options === undefined) return [timeoutMs, undefined];
-  warnOfUnknownOptions(where, options, REQUEST_OPTIONS);
+  checkCallOptions(where, options, REQUEST_OPTIONS);
   return [options?.timeoutMs ?? timeoutMs, signalOf(options)];
 }
 

@@ -6,7 +6,16 @@ import { DEFAULT_OPTIONS, type RaftOptions } from '../../../machines/raft/state.
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import type { PresetName } from '../../runtime/router/presets.js';
 import { usage } from '../../runtime/support/errors.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import {
+  BOOLEAN,
+  checkOptions,
+  FUNCTION,
+  type NamesOf,
+  NUMBER,
+  rulesOf,
+  STRING,
+  ValueRule,
+} from '../../runtime/support/misspelt.js';
 import type { Telemetry } from '../telemetry/telemetry.js';
 import type { CapacityMonitorOptions } from './capacity.js';
 import type { DiskSpace } from './shortage.js';
@@ -32,9 +41,9 @@ export interface Content {
 export interface ReplicaGroupOptions {
   /** The number of replicas (`n1`, `n2`, …), or their names; default 3. */
   readonly replicas?: number | readonly string[];
-  /** The directory for the replicas' logs; default: in memory, so replicas cannot restart. */
+  /** The directory for the replicas' logs; required, unless `memory` is true. */
   readonly dataDir?: string;
-  /** Keeps the logs in memory. It cannot be combined with `dataDir`. */
+  /** Keeps the logs in memory instead of in `dataDir`, so a stop loses all data; default false. */
   readonly memory?: boolean;
   /** Whether to fsync writes; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
@@ -77,18 +86,22 @@ export interface ReplicaGroupOptions {
   readonly sessionTtlMs?: number;
 }
 
+export const ELECTION_RANGE = new ValueRule('two numbers, such as [300, 600]', (it) => {
+  return Array.isArray(it) && it.length === 2 && it.every(NUMBER.accepts);
+});
+
 export const GROUP_OPTIONS: NamesOf<ReplicaGroupOptions> = {
   replicas: 0,
-  dataDir: 0,
-  memory: 0,
-  fsync: 0,
-  electionMs: 0,
+  dataDir: STRING,
+  memory: BOOLEAN,
+  fsync: BOOLEAN,
+  electionMs: ELECTION_RANGE,
   options: 0,
   network: 0,
-  onEvent: 0,
+  onEvent: FUNCTION,
   telemetry: 0,
-  maxRaftState: 0,
-  sessionTtlMs: 0,
+  maxRaftState: NUMBER,
+  sessionTtlMs: NUMBER,
   signal: 0,
 };
 
@@ -138,7 +151,7 @@ export type TimingOptions = Pick<ReplicaGroupOptions, 'electionMs' | 'options'> 
 
 /** Computes and validates the Raft options of every replica. Throws `USAGE`. */
 export function raftOptions(given: TimingOptions, deployment: Deployment): RaftOptions {
-  refuseMisspelt('the protocol', given.options, DEFAULT_OPTIONS);
+  checkOptions('the protocol', given.options, rulesOf(DEFAULT_OPTIONS));
   const options = { ...DEFAULT_OPTIONS, ...given.options };
   const usesDefaults = deployment !== 'group' && given.options?.electionMinMicros === undefined;
   const defaultMs = deployment === 'cluster' ? ELECTION_BETWEEN_MS : ELECTION_MS;
@@ -181,14 +194,31 @@ export function sharedSettings(options: RaftOptions): string {
   return leaseReads && checkQuorum ? `--lease-reads --election ${electionMinMicros / 1000}` : '';
 }
 
+/**
+ * Throws `USAGE` unless the options choose either a directory or memory. Without that rule, an unset
+ * environment variable as `dataDir` would start a store that loses every acknowledged write.
+ */
+export function checkStorage({
+  dataDir,
+  memory,
+}: Pick<ReplicaGroupOptions, 'dataDir' | 'memory'>): void {
+  if (memory === true) {
+    if (dataDir !== undefined)
+      throw usage('the options memory and dataDir cannot be used together');
+  } else if (!dataDir) {
+    const problem = dataDir === undefined ? 'dataDir is not set' : 'dataDir is empty';
+    throw usage(
+      `${problem}: pass the directory that keeps the data, or memory: true for data that may be ` +
+        'lost when the process ends',
+    );
+  }
+}
+
 /** Validates the storage and session options, and converts their units. Throws `USAGE`. */
 export function rsmOptions(
   given: Omit<ReplicaGroupOptions, 'replicas'> & CapacityOptions,
 ): Omit<RsmOptions, 'epochMicros'> {
   const { maxRaftState = DEFAULT_RSM_OPTIONS.maxRaftState, sessionTtlMs, maxMemory } = given;
-  if (given.memory === true && given.dataDir !== undefined) {
-    throw usage('the options memory and dataDir cannot be used together');
-  }
   if (maxMemory !== undefined && !(Number.isSafeInteger(maxMemory) && maxMemory > 0)) {
     throw usage(`maxMemory must be a number of bytes above 0, not ${maxMemory}`);
   }

@@ -6,7 +6,7 @@ import type { LogLevel } from '../../../actors/ports.js';
 import { packageVersion } from '../../runtime/platform/package-version.js';
 import { plainHost } from '../../runtime/support/addresses.js';
 import { usage } from '../../runtime/support/errors.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import { setImmediate, sleep } from '../../runtime/support/timers.js';
 import { HISTOGRAM_LENGTH, observe } from './buckets.js';
 import type { EventName, LogEvent } from './events.js';
@@ -63,11 +63,11 @@ const STARTING = 'the server is starting or waiting for its peers';
  *
  * @example
  * const telemetry = await startTelemetry({ port: 6390, logFormat: 'json' });
- * const store = await startStore({ telemetry });
+ * const store = await startStore({ telemetry, memory: true });
  * console.log(await telemetry.metrics());
  */
 export async function startTelemetry(options: TelemetryOptions = {}): Promise<Telemetry> {
-  refuseMisspelt('startTelemetry', options, OPTIONS);
+  checkOptions('startTelemetry', options, OPTIONS);
   const telemetry = new Telemetry(options);
   if (options.port !== undefined) await telemetry.listen(options.host, options.port, 'port');
   return telemetry;

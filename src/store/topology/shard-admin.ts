@@ -41,7 +41,7 @@ import {
 import { type Abortable, abortable, signalOf } from '../../runtime/support/aborted.js';
 import { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkCallOptions, checkOptions, NUMBER } from '../../runtime/support/misspelt.js';
 import { clearTimeout, setTimeout, sleep } from '../../runtime/support/timers.js';
 import { type BaseClient, TIMEOUT_MS_MAX } from '../clients/base-client.js';
 import { retryAdminRequest } from '../replicas/admin-retry.js';
@@ -306,7 +306,8 @@ export class ShardAdmin {
    * voter. With `count`, it does nothing if the group already has that many replicas. Rejects with
    * `MEMORY_FULL`.
    */
-  addReplica(gid: GroupId, options?: AddReplicaOptions): Promise<string> {
+  async addReplica(gid: GroupId, options?: AddReplicaOptions): Promise<string> {
+    checkCallOptions('addReplica', options, { count: NUMBER, signal: 0 });
     const { count, ...rest } = typeof options === 'object' ? options : {};
     return this.#change('addReplica', rest, async (call) => {
       const { length } = wantedVoters(this.#store.placement.current, this.#group(gid));
@@ -477,10 +478,10 @@ export class ShardAdmin {
   }
 
   /** Runs `work` until this call's signal, or this admin's signal, is aborted. */
-  #call<T>(name: string, options: Abortable | undefined, work: Work<T>): Promise<T> {
+  async #call<T>(name: string, options: Abortable | undefined, work: Work<T>): Promise<T> {
     const signals = [signalOf(options), this.#signal].filter((it) => it !== undefined);
     const signal = signals.length > 1 ? AbortSignal.any(signals) : signals[0];
-    warnOfUnknownOptions(name, options, { signal: 0 });
+    checkCallOptions(name, options, { signal: 0 });
     return abortable(name, signal, () => work({ signal }));
   }
 
@@ -580,6 +581,7 @@ function checkedGroup(gid: GroupId): GroupId {
 
 function joiningOf(joining: Joining): JoiningGroup {
   const given = typeof joining === 'object' ? joining : { gid: joining };
+  checkOptions('a group of join', given, { gid: 0, weight: 0, replicas: 0 });
   const { gid, weight = 1, replicas } = given;
   checkedGroup(gid);
   if (!isWeight(weight)) throw usage(`a weight must be an integer from 1 to ${WEIGHT_MAX}`);

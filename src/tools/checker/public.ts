@@ -3,7 +3,7 @@
  * with histories recorded from any system.
  */
 
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import { performance } from '../../runtime/support/timers.js';
 import type { Model } from './model.js';
 import { type RecordedOperation, sinceFirstCall } from './operation.js';
@@ -38,7 +38,7 @@ export function checkLinearizable<State>(
   model: Model<State>,
   options: CheckOptions = {},
 ): CheckResult {
-  warnOfUnknownOptions('checkLinearizable', options, {
+  checkOptions('checkLinearizable', options, {
     timeoutMs: 0,
     now: 0,
     steps: 0,

@@ -7,7 +7,7 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import { firstUserFrame } from '../../runtime/loader/diagnosis.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { flushOutput, redirectOutput } from '../../runtime/loader/thread-output.js';
-import { isNear, type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions, isNear, type NamesOf } from '../../runtime/support/misspelt.js';
 import { nextTurn } from '../../runtime/support/timers.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
@@ -100,7 +100,7 @@ async function loadScenario(url: string, path?: string): Promise<Scenario> {
   }
   if (system !== undefined) return searchScenario(system, { locate, watched, onRejection });
   if (!isStateMachine(module)) return workflowOrScenario(module);
-  refuseMisspeltExports(module, MACHINE_EXPORTS);
+  checkOptionsExports(module, MACHINE_EXPORTS);
   const file = fileURLToPath(url);
   const copy = await copierOf(file, module);
   return replicatedScenario(() => {
@@ -149,7 +149,7 @@ function scenarioOf(module: UserModule): Partial<Scenario> | undefined {
 }
 
 function checkedScenario(given: Partial<Scenario>): Scenario {
-  refuseMisspelt('the Scenario', given, SCENARIO_FIELDS);
+  checkOptions('the Scenario', given, SCENARIO_FIELDS);
   const start = (given as Scenario).start.bind(given);
   return { name: '', description: '', defaultNodes: 1, bugs: {}, ...given, start };
 }
@@ -184,7 +184,7 @@ async function copierOf(path: string, loaded: UserModule): Promise<() => UserMod
 function workflowOf(module: UserModule): Workflow | (() => Workflow) | undefined {
   const whole = module.whole((it) => typeof it === 'function' || isMachine(it) || 'machines' in it);
   if (typeof whole === 'function') return whole as () => Workflow;
-  refuseMisspeltExports(module, ['stubs', 'workload', 'invariant', 'finalCheck']);
+  checkOptionsExports(module, ['stubs', 'workload', 'invariant', 'finalCheck']);
   const fields = Object.keys(WORKFLOW_FIELDS).map((name) => [name, module.named(name)]);
   const exported = module.entries().filter(([name, it]) => name !== 'default' && isMachine(it));
   if (isMachine(whole) && exported.length === 0) exported.push([whole.id, whole]);
@@ -194,7 +194,7 @@ function workflowOf(module: UserModule): Workflow | (() => Workflow) | undefined
 }
 
 /** A misspelt check would never run, and every seed would pass. */
-function refuseMisspeltExports(module: UserModule, fields: readonly string[]): void {
+function checkOptionsExports(module: UserModule, fields: readonly string[]): void {
   for (const field of fields) {
     if (module.named(field) !== undefined) continue;
     const [name] = module.entries().find(([it]) => it !== field && isNear(it, field)) ?? [];

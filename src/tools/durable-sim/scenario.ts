@@ -13,7 +13,7 @@ import {
 } from '../../../actors/durable/protocol.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import type { Definition } from '../../services/durable/definition.js';
 import {
   ATTEMPTS_MAX,
@@ -100,7 +100,7 @@ export function durableScenario<M extends Machines>(
 }
 
 function checkWorkflow(workflow: Workflow): void {
-  refuseMisspelt('a workflow', workflow, WORKFLOW_FIELDS);
+  checkOptions('a workflow', workflow, WORKFLOW_FIELDS);
   settingsOf(workflow ?? {});
   const { workload, invariant, finalCheck, stubs } = workflow;
   for (const [name, value] of Object.entries({ ...stubs, workload, invariant, finalCheck })) {

@@ -1,6 +1,6 @@
 /** The option `visualize` of `startDurable`. */
 import { usage } from '../../runtime/support/errors.js';
-import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import type { DurableVisualizer } from '../../services/durable/api/start-durable.js';
 import type { Inspector } from './durable-inspector.js';
 
@@ -31,7 +31,7 @@ function portOf(option: unknown): number {
     );
   }
   const given = option as { readonly port?: number };
-  refuseMisspelt('visualize', given, { port: 0 });
+  checkOptions('visualize', given, { port: 0 });
   const { port = 0 } = given;
   if (Number.isInteger(port) && port >= 0 && port <= PORT_MAX) return port;
   throw usage(`visualize.port must be a whole number from 0 to ${PORT_MAX}, not ${String(port)}`);

@@ -1,7 +1,7 @@
 /** Serves the live visualizer for any actor system. */
 
 import { usage } from '../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import type { Lives } from './system-faults.js';
 
@@ -45,7 +45,7 @@ export async function visualize(
   system: ActorSystem,
   options: VisualizeOptions = {},
 ): Promise<Visualizer> {
-  warnOfUnknownOptions('visualize', options, { port: 0, allowFaults: 0 });
+  checkOptions('visualize', options, { port: 0, allowFaults: 0 });
   const { port = 0, allowFaults = false } = options;
   if (!Number.isInteger(port) || port < 0 || port > 65_535) {
     throw usage(`visualize: port is ${String(port)}; pass a whole number from 0 to 65535`);

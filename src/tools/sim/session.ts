@@ -1,6 +1,6 @@
 /** Interactive simulation: runs a scenario step by step, with manual actions in between. */
 import type { Micros } from '../../../actors/ports.js';
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import type { Recorder, TraceHeader } from '../../runtime/trace/record.js';
 import type { DrivenRun, PlacedAction, SimAction } from './actions.js';
 import type { Violation } from './kernel.js';
@@ -43,7 +43,7 @@ export class SimulationSession {
 
   /** With `driven`, replays those actions and stops at the recorded end position. */
   constructor(options: SessionOptions) {
-    warnOfUnknownOptions('SimulationSession', options, { ...RUN_OPTIONS, recorder: 0, watch: 0 });
+    checkOptions('SimulationSession', options, { ...RUN_OPTIONS, recorder: 0, watch: 0 });
     const { recorder, watch, driven } = options;
     const isOpen = options.isCalm === true;
     this.#prepared = new PreparedRun({ ...options, recorder, isOpen, watch });

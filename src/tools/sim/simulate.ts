@@ -1,7 +1,7 @@
 /** `simulate()`: runs one seed of one scenario synchronously, or replays an interactive session. */
 import type { Micros } from '../../../actors/ports.js';
 import { parseSeed, type Seed } from '../../runtime/random/prng.js';
-import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import { MemoryRecorder } from '../../runtime/trace/record.js';
 import type { Trace } from '../../runtime/trace/trace-file.js';
 import { readDriven } from './actions.js';
@@ -68,7 +68,7 @@ export interface SimulationResult {
  * console.log(violations.length, traceHash);
  */
 export function simulate(options: SimulateOptions): SimulationResult {
-  warnOfUnknownOptions('simulate', options, { ...RUN_OPTIONS, isTraced: 0, watch: 0 });
+  checkOptions('simulate', options, { ...RUN_OPTIONS, isTraced: 0, watch: 0 });
   const { driven } = options;
   const recorder = options.isTraced === true ? new MemoryRecorder() : undefined;
   const isOpen = driven !== undefined && options.isCalm === true;

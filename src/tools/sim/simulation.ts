@@ -13,7 +13,7 @@ import { type LinkSettings, PLAIN_LINK } from '../../runtime/router/link-setting
 import type { Network } from '../../runtime/router/network.js';
 import { PendingRequests } from '../../runtime/router/pending-requests.js';
 import type { Crc32 } from '../../runtime/storage/log/crc32.js';
-import { type NamesOf, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import type { SimDisk } from './disk.js';
 import { type Invariant, Kernel, type KernelOptions, type Violation } from './kernel.js';
 import type { ProgramFactory } from './program.js';
@@ -96,7 +96,7 @@ export class Simulation {
   readonly #spawnWatchers: ((binding: ActorBinding) => void)[] = [];
 
   constructor(options: SimulationOptions) {
-    warnOfUnknownOptions('Simulation', options, SIMULATION_OPTIONS);
+    checkOptions('Simulation', options, SIMULATION_OPTIONS);
     this.kernel = new Kernel(options);
     this.#wire = new Wire(this.kernel, options);
     this.#crc = options.crc;

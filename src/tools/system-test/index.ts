@@ -1,7 +1,7 @@
 /** `conclave/testing`: runs a system on the test's own thread, in virtual time. */
 import '../../runtime/host/refuse-bundling.js';
 import { usage } from '../../runtime/support/errors.js';
-import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import { checkThreadOptions } from '../../runtime/system/system-names.js';
 import { applicationOf } from '../../services/system/application/application.js';
 import {
@@ -67,7 +67,7 @@ export function testSystem<S extends SystemDefinition>(
   if (!isSystem(definition)) {
     throw usage('testSystem needs the result of defineSystem; import the module, and pass that');
   }
-  refuseMisspelt('testSystem', options, OPTIONS);
+  checkOptions('testSystem', options, OPTIONS);
   checkThreadOptions(options);
   const { stubs = {}, ...hostOptions } = options;
   const host = new TestHost(withStubs(definition, stubs), hostOptions);

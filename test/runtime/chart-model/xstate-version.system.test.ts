@@ -17,6 +17,6 @@ test('a machine with the fields of XState 6 is refused with advice', async (t) =
   const { order } = await import(pathToFileURL(file).href);
   const message = /an XState 6 machine; .*npm install xstate@5/;
   await t.rejects(drawMachine(order), { message });
-  await t.rejects(startDurable({ machines: { order } }), { code: 'USAGE', message });
+  await t.rejects(startDurable({ machines: { order }, memory: true }), { code: 'USAGE', message });
   await t.rejects(runHere(['charts', file, '--list']), { code: 'INPUT', message });
 });

@@ -29,6 +29,7 @@ test("submit: a replica's crash is the cause of the timeout", async (t) => {
   const stateMachine = `data:text/javascript,${encodeURIComponent(code)}`;
   const crashed = new AbortController();
   const machine = await startReplicated({
+    memory: true,
     stateMachine,
     replicas: 1,
     onEvent: ({ type }) => type === 'exited' && crashed.abort(),

@@ -15,7 +15,7 @@ const ECHO = new URL('../../fixtures/echo-actor.js', import.meta.url);
 
 const PROGRAM = `
   import { startStore } from ${JSON.stringify(LIBRARY)};
-  const store = await startStore({ replicas: 1 });
+  const store = await startStore({ replicas: 1, memory: true });
   await store.clerk().put('k', 'v');
   await store.close();
   console.log('works');

@@ -17,8 +17,8 @@ file.setTimeout(0);
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}\r\n`, 'utf16le');
 
 const FUNCTIONS: Readonly<Record<string, (module: URL) => Promise<{ close(): Promise<void> }>>> = {
-  startReplicated: (stateMachine) => startReplicated({ stateMachine, replicas: 1 }),
-  RaftCluster: (module) => RaftCluster.start({ nodes: 1, service: { module } }),
+  startReplicated: (stateMachine) => startReplicated({ stateMachine, replicas: 1, memory: true }),
+  RaftCluster: (module) => RaftCluster.start({ nodes: 1, service: { module }, memory: true }),
   startSystem: (module) => startSystem({ module }),
   spawn: async (module) => {
     const system = await ActorSystem.start();

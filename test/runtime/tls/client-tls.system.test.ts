@@ -24,7 +24,12 @@ file.setTimeout(0);
 const password = 'secret';
 
 async function serve(t: Test, options: RedisServerOptions) {
-  const server = await startServer({ port: 0, replicas: 1, ...options });
+  const server = await startServer({
+    port: 0,
+    replicas: 1,
+    memory: options.dataDir === undefined,
+    ...options,
+  });
   t.teardown(() => server.close());
   return server;
 }
@@ -282,7 +287,7 @@ test('unusable TLS options are refused before anything starts', async (t) => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [true, /give --certs/],
     [{ certFile }, /both --tls-cert and --tls-key/],
-    [{ certFile, keyFile, ca: caFile }, /certFile, keyFile and clientCaFile/],
+    [{ certFile, keyFile, ca: caFile }, /has no option/],
     [{ certFile, keyFile: join(client, 'client.key') }, /does not match server\.crt/],
     [{ certFile: keyFile, keyFile: certFile }, /has no certificate/],
     [{ certFile, keyFile: certFile }, /has no private key/],

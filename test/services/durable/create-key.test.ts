@@ -63,7 +63,7 @@ test('with repeatActions, an interrupted create is completed instead', async (t)
 
 test('create checks its key, and a send with the same key is no duplicate', async (t) => {
   const m = untyped.createMachine({ on: { go: { actions: note } } });
-  await using durable = await startDurable({ machines: { m }, replicas: 1 });
+  await using durable = await startDurable({ machines: { m }, replicas: 1, memory: true });
   const warnings = t.capture(process, 'emitWarning');
   await t.rejects(durable.create('m', '1', { idempotencyKey: '' }), { code: 'USAGE' });
   const refs = [await durable.create('m', '1', KEY), await durable.create('m', '1', KEY)];

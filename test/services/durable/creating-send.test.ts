@@ -77,7 +77,11 @@ test('a message creates its target although a concurrent create fails', async (t
 });
 
 test('create says whether it created the instance', async (t) => {
-  const durable = await startDurable({ machines: { m: createMachine({}) }, replicas: 1 });
+  const durable = await startDurable({
+    machines: { m: createMachine({}) },
+    replicas: 1,
+    memory: true,
+  });
   t.teardown(() => durable.close());
   const refs = await Promise.all([durable.create('m', '1'), durable.create('m', '1')]);
   t.same(

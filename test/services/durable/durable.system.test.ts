@@ -10,7 +10,7 @@ async function idsOf(listed: AsyncIterable<{ readonly id: string }>): Promise<st
 }
 
 test('durable: instances are created, stepped, listed, counted and deleted', async (t) => {
-  const durable = await startDurable({ machines: { order } });
+  const durable = await startDurable({ machines: { order }, memory: true });
   t.teardown(() => durable.close());
   const ref = await durable.create('order', '42', { input: { cents: 1999 } });
   await durable.create('order', '42', { input: { cents: 1 } });
@@ -93,7 +93,7 @@ test('durable: timers and promises continue after a restart', async (t) => {
 });
 
 test('durable: transfers keep their total across a failover and a shard move', async (t) => {
-  const durable = await startDurable({ machines: { account }, groups: 1, shards: 4 });
+  const durable = await startDurable({ machines: { account }, groups: 1, shards: 4, memory: true });
   t.teardown(() => durable.close());
   const ids = ['a', 'b', 'c', 'd', 'e', 'f'];
   const refs = await Promise.all(ids.map((id) => durable.create('account', id)));

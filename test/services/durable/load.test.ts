@@ -70,7 +70,7 @@ test('concurrency: a result that waits for a suspended instance delays no other'
 
 test('close: drainMs commits the running promises, and starts no other', async (t) => {
   const { runs, video } = rendering();
-  const durable = await startDurable({ machines: { video }, replicas: 1 });
+  const durable = await startDurable({ machines: { video }, replicas: 1, memory: true });
   t.teardown(() => durable.close());
   await t.rejects(durable.close({ drainMs: -1 }), { code: 'USAGE' });
   const over = (await durable.create('video', '1')).waitFor((it) => it.matches('over'));
@@ -89,7 +89,9 @@ test("machines see no request's AsyncLocalStorage value", async (t) => {
     storage.enterWith('promise');
   });
   const machines = { m: createMachine({ entry: [assign(look), look], invoke: { src } }) };
-  const durable = await storage.run('starter', () => startDurable({ machines, replicas: 1 }));
+  const durable = await storage.run('starter', () =>
+    startDurable({ machines, replicas: 1, memory: true }),
+  );
   t.teardown(() => durable.close());
   await Promise.all([...'abc'].map((id) => storage.run(id, () => durable.create('m', id))));
   t.strictSame([...seen], [undefined]);

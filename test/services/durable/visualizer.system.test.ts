@@ -21,6 +21,7 @@ const marked = createMachine({
 
 test('visualizer: shows the counts, and follows an instance', inChromium, async (t) => {
   const durable = await startDurable({
+    memory: true,
     machines: { order, marked },
     constants: { database },
     visualize: true,
@@ -77,6 +78,7 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
   });
   const codes: string[] = [];
   const durable = await startDurable({
+    memory: true,
     machines: { mail },
     maxAttempts: 1,
     visualize: true,
@@ -168,7 +170,12 @@ test(
       },
       { guards: { isLarge: () => false, isNew: () => true } },
     );
-    const durable = await startDurable({ machines: { review }, history: true, visualize: true });
+    const durable = await startDurable({
+      machines: { review },
+      history: true,
+      visualize: true,
+      memory: true,
+    });
     t.teardown(() => durable.close());
     const ref = await durable.create('review', 'a');
     await ref.send({ type: 'submit', note: MARKUP });
@@ -210,6 +217,7 @@ repeatTest('a retried promise appears in count, list and the visualizer', inChro
   );
   const retries = { charge: { backoff: (attempt: number) => (attempt < 2 ? 0 : 3_600_000) } };
   await using durable = await startDurable({
+    memory: true,
     machines: { m },
     retries,
     replicas: 1,
@@ -237,7 +245,7 @@ repeatTest('visualizer: pages show each instance once, with its times', inChromi
     initial: 'open',
     states: { open: { after } },
   });
-  const options = { replicas: 1, maxAttempts: 1, visualize: true, onError: () => {} };
+  const options = { replicas: 1, maxAttempts: 1, memory: true, visualize: true, onError: () => {} };
   await using durable = await startDurable({ machines: { m }, ...options });
   const ids = Array.from({ length: 120 }, (_, at) => String(at));
   await Promise.all(ids.map((id, at) => durable.create('m', id, { input: at % 2 })));
@@ -279,7 +287,12 @@ repeatTest('visualizer: the history names an actor as the chart does', inChromiu
     },
     { actors: { charge: fromPromise(async () => {}) } },
   );
-  const durable = await startDurable({ machines: { order }, history: true, visualize: true });
+  const durable = await startDurable({
+    machines: { order },
+    history: true,
+    visualize: true,
+    memory: true,
+  });
   t.teardown(() => durable.close());
   await (await durable.create('order', 'a')).result();
   const page = await openPage(t, await openBrowser(t), durable.visualizerAddress);
@@ -289,7 +302,7 @@ repeatTest('visualizer: the history names an actor as the chart does', inChromiu
 });
 
 test('visualizer: needs the token, only reads, and closes with the store', async (t) => {
-  const durable = await startDurable({ machines: { order }, visualize: { port: 0 } });
+  const durable = await startDurable({ machines: { order }, visualize: { port: 0 }, memory: true });
   t.teardown(() => durable.close());
   const address = new URL(durable.visualizerAddress as string);
   t.equal(address.hostname, '127.0.0.1');
@@ -324,9 +337,11 @@ test('visualizer: needs the token, only reads, and closes with the store', async
 
   const machines = { order };
   const taken = { port: Number(address.port) };
-  await t.rejects(startDurable({ machines, visualize: taken }), { code: 'LISTEN' });
+  await t.rejects(startDurable({ machines, visualize: taken, memory: true }), { code: 'LISTEN' });
   for (const visualize of [8080, 'yes', null, { port: -1 }, { port: '80' }]) {
-    await t.rejects(startDurable({ machines, visualize: visualize as never }), { code: 'USAGE' });
+    await t.rejects(startDurable({ machines, visualize: visualize as never, memory: true }), {
+      code: 'USAGE',
+    });
   }
   await durable.close();
   await browser.closed;

@@ -219,7 +219,7 @@ test('a single server has all operations, and invalid arguments are refused', as
   }
   await t.rejects(clerk.atomic({ checks: [null as never] }), /checks\[0\] .* revision: null/);
   await t.rejects(clerk.getEntries(Array(1001).fill('k')), { code: 'LIMIT' });
-  // Releases ignore these arguments, which come from `map`, `Set.forEach` and `flag && options`.
+  // The clerk ignores these arguments, which come from `map`, `Set.forEach` and `flag && options`.
   for (const rest of [[0, ['k']], ['k', new Set('k')], [false]]) {
     await clerk.put('k', 'v', { ttlMs: null as never });
     t.equal(await Reflect.apply(clerk.delete, clerk, ['k', ...rest]), true);
@@ -242,31 +242,6 @@ test('a single server has all operations, and invalid arguments are refused', as
   t.ok(await held.renew());
   t.ok(writeCount < 30, `a renewal overtakes queued writes: it waited for ${writeCount}`);
   await Promise.all(writes);
-});
-
-test('an option whose loss would give a wrong result is refused, and others warn', async (t) => {
-  await using server = await startKvServer();
-  const clerk = server.clerk();
-  await clerk.put('k', 'kept');
-  const puts = [{ key: 'k', value: 'v' }];
-  for (const [call, message] of [
-    [() => clerk.put('k', 'v', { revision: 1 } as never), /use atomic with checks/],
-    [() => clerk.put('k', 'v', { revision: null } as never), /use atomic with checks/],
-    [() => clerk.delete('k', { revision: 1 } as never), /use atomic with checks/],
-    [() => clerk.list({ start: 'l' } as never).next(), /use prefix, or after/],
-    [() => clerk.list({ end: 'a' } as never).next(), /use prefix, or after/],
-    [() => clerk.putIf('k', 'v', 1, { ttlMs: 100 } as never), /use atomic with puts/],
-    [() => clerk.atomic({ puts }, { ttlMs: 100 } as never), /use atomic with puts/],
-    [() => clerk.put('k', 'v', 100 as never), /ttlMs.*putIf/],
-    [() => clerk.put('k', 'v', 0 as never), /ttlMs.*putIf/],
-  ] as const) {
-    await t.rejects(call() as Promise<unknown>, { code: 'USAGE', message }, String(call));
-  }
-  t.equal(await clerk.get('k'), 'kept');
-  const warnings = t.capture(process, 'emitWarning');
-  t.equal(await clerk.put('k', 'v', { revision: undefined, lease: 1 } as never), 2);
-  t.match(warnings.args(), [[/put has no option 'lease'/, Object]]);
-  t.strictSame(await Promise.all(['v'].map(clerk.put.bind(clerk, 'k') as never)), [3]);
 });
 
 test('an attached client keeps watching when it takes over, but not after a restore', async (t) => {

@@ -24,7 +24,12 @@ for (const [kind, layout] of [
     ],
   ] as const) {
     test(`failover: ${kind} replaces ${outcome}`, async (t) => {
-      const store = await startStore({ ...layout, electionMs, options: { ...options, ...more } });
+      const store = await startStore({
+        ...layout,
+        electionMs,
+        memory: true,
+        options: { ...options, ...more },
+      });
       t.teardown(() => store.close());
       const clerk = store.clerk({ timeoutMs });
       await clerk.put('k', 'before');
@@ -49,7 +54,7 @@ for (const [kind, layout] of [
 }
 
 test('leases: by default a read needs no message to the followers', async (t) => {
-  const store = await startStore({ electionMs, options });
+  const store = await startStore({ electionMs, options, memory: true });
   t.teardown(() => store.close());
   const clerk = store.clerk({ timeoutMs });
   await clerk.put('k', 'v');
@@ -59,7 +64,7 @@ test('leases: by default a read needs no message to the followers', async (t) =>
 });
 
 test('leases: a leader that was paused and replaced serves no read', async (t) => {
-  const raft = await RaftCluster.start({ nodes: 3, options: { leaseReads: true } });
+  const raft = await RaftCluster.start({ nodes: 3, options: { leaseReads: true }, memory: true });
   t.teardown(() => raft.close());
   await raft.readIndex();
   const { node: old, term } = await currentLeader(raft);

@@ -13,6 +13,7 @@ for (const shards of [undefined, 2]) {
       replicas: 1,
       ...(shards !== undefined && { shards, groups: 1 }),
       maxMemory: 4 * MB,
+      memory: true,
       onEvent: (event) => {
         if (event.type === 'log' && event.actor === 'store') told.push(event.message);
       },
@@ -43,7 +44,10 @@ for (const shards of [undefined, 2]) {
 
 test('store: an invalid memory limit is refused', async (t) => {
   for (const maxMemory of [0, Number.NaN, 1.5]) {
-    await t.rejects(startStore({ maxMemory }), { code: 'USAGE', message: /maxMemory/ });
-    await t.rejects(startStore({ maxMemory, groups: 1 }), { code: 'USAGE' });
+    await t.rejects(startStore({ maxMemory, memory: true }), {
+      code: 'USAGE',
+      message: /maxMemory/,
+    });
+    await t.rejects(startStore({ maxMemory, groups: 1, memory: true }), { code: 'USAGE' });
   }
 });

@@ -143,7 +143,7 @@ test('store: an unreplicated server on an unreliable network behaves the same', 
 });
 
 test('store: invalid input is refused', async (t) => {
-  await t.rejects(startStore({ groups: 0 }), { code: 'USAGE' });
+  await t.rejects(startStore({ groups: 0, memory: true }), { code: 'USAGE' });
   await t.rejects(startStore({ memory: true, dataDir: t.testdir() }), { code: 'USAGE' });
   for (const wrong of [
     { replicas: 1.5 },
@@ -152,7 +152,11 @@ test('store: invalid input is refused', async (t) => {
     { sessionTtlMs: -1 },
     { sessionTtlMs: 0, groups: 1 },
   ]) {
-    await t.rejects(startStore(wrong), { code: 'USAGE' }, JSON.stringify(wrong));
+    await t.rejects(
+      startStore({ memory: true, ...wrong }),
+      { code: 'USAGE' },
+      JSON.stringify(wrong),
+    );
   }
   const store = await startStore({ replicas: 1, memory: true });
   await t.rejects(store.restart('n1'), { code: 'USAGE', message: /kept its log in memory/ });
@@ -192,6 +196,7 @@ for (const shards of [undefined, 2]) {
     let freeBytes = 100;
     const store = await startStore({
       replicas: 1,
+      memory: true,
       ...(shards !== undefined && { shards, groups: 1 }),
       diskSpace: async () => ({ freeBytes, reserveBytes: 100 }),
       onEvent: (event) => {

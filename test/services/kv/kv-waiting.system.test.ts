@@ -3,7 +3,7 @@ import { test } from 'tap';
 import { startStore } from '../../../src/services/kv/index.js';
 
 test('store: without a majority, every lock call ends on its timeout or signal', async (t) => {
-  const store = await startStore({ replicas: 3 });
+  const store = await startStore({ replicas: 3, memory: true });
   t.teardown(() => store.close());
   const held = await store.clerk().lock('held').acquire();
   const clerk = store.clerk({ timeoutMs: 2000 });
@@ -34,7 +34,7 @@ test('store: without a majority, every lock call ends on its timeout or signal',
 });
 
 test('store: closing fails a call that is searching dead replicas for a leader', async (t) => {
-  const store = await startStore({ replicas: 1 });
+  const store = await startStore({ replicas: 1, memory: true });
   await store.kill(store.leader());
   const looked = t.rejects(store.leader(), { code: 'CLOSED' });
   await store.close();
@@ -42,13 +42,13 @@ test('store: closing fails a call that is searching dead replicas for a leader',
 });
 
 test('store: a misspelt option of a clerk is refused', async (t) => {
-  const store = await startStore({ replicas: 1 });
+  const store = await startStore({ replicas: 1, memory: true });
   t.teardown(() => store.close());
   t.throws(() => store.clerk({ timeout: 100 } as object), /did you mean 'timeoutMs'/);
 });
 
 test('store: a reply that arrived while the thread was stalled does not count as a timeout', async (t) => {
-  const store = await startStore({ groups: 1 });
+  const store = await startStore({ groups: 1, memory: true });
   t.teardown(() => store.close());
   await store.clerk().put('a', '1');
   const read = store.clerk({ timeoutMs: 2000 }).get('a');
@@ -58,7 +58,7 @@ test('store: a reply that arrived while the thread was stalled does not count as
 
 test('store: a leadership ends when its clerk or the store closes', async (t) => {
   for (const options of [{ replicas: 1 }, { replicas: 1, groups: 1 }]) {
-    const store = await startStore(options);
+    const store = await startStore({ ...options, memory: true });
     const clerks = [store.clerk(), store.clerk(), store.clerk({ ownEndpoint: true })];
     const leaderships = await Promise.all(
       clerks.map((it, at) => it.election(`e${at}`).campaign({ value: 'me', ttlMs: 600_000 })),

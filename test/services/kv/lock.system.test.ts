@@ -26,8 +26,8 @@ async function threeServers(t: Test): Promise<KvStore[]> {
 
 const KINDS: Readonly<Record<string, (t: Test) => Promise<(KvStore | KvServer)[]>>> = {
   'a single server': async () => [await startKvServer()],
-  'one group': async () => [await startStore()],
-  'a sharded store': async () => [await startStore({ groups: 2, replicas: 1 })],
+  'one group': async () => [await startStore({ memory: true })],
+  'a sharded store': async () => [await startStore({ groups: 2, replicas: 1, memory: true })],
   'three servers': threeServers,
 };
 
@@ -84,7 +84,7 @@ test('lock: closing the store releases locks and removes waiters', async (t) => 
 });
 
 test('lock: a waiter keeps its turn across a failover and a move of its shard', async (t) => {
-  const store = await startStore({ groups: 2, shards: 1 });
+  const store = await startStore({ groups: 2, shards: 1, memory: true });
   t.teardown(() => store.close());
   const lock = store.clerk().lock('job');
   const held = await lock.acquire(LONG);

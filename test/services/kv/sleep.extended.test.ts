@@ -28,7 +28,11 @@ function untilAsleep(network: Network): Promise<void> {
 
 async function sleepingStore(t: Test) {
   const module = new URL('../../../src/services/kv/kv-replica.js', import.meta.url);
-  const store = await openStore({ name: 'kv', module }, { options }, async (it) => it);
+  const store = await openStore(
+    { name: 'kv', module },
+    { options, memory: true },
+    async (it) => it,
+  );
   const kv = new KvStore(localAccess(store, await store.started));
   t.teardown(() => kv.close());
   const clerk = kv.clerk();
@@ -73,7 +77,7 @@ test('sleep: a paused leader is replaced without a request', async (t) => {
 
 test('sleep: a leader whose thread is blocked is replaced without a request', async (t) => {
   const stateMachine = new URL('../../fixtures/stalling-machine.js', import.meta.url);
-  const machine = await startReplicated({ stateMachine, options });
+  const machine = await startReplicated({ stateMachine, options, memory: true });
   const channel = new BroadcastChannel(STALL_CHANNEL);
   const gate = new Int32Array(new SharedArrayBuffer(4));
   t.teardown(() => {

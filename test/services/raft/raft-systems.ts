@@ -16,7 +16,12 @@ export const NO_ELECTION_TIMEOUT = { electionMs: [600_000, 1_200_000], heartbeat
 
 /** Starts a system, which is closed when the test ends. */
 export async function system(t: Test, options: RaftClusterOptions): Promise<RaftCluster> {
-  const raft = await RaftCluster.start({ network: { seed: 1 }, ...PATIENT, ...options });
+  const raft = await RaftCluster.start({
+    memory: options.dataDir === undefined,
+    network: { seed: 1 },
+    ...PATIENT,
+    ...options,
+  });
   t.teardown(() => raft.close());
   return raft;
 }

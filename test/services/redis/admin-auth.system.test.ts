@@ -18,7 +18,13 @@ const never = new AbortController().signal;
 const NO_AUTH = { message: 'NOAUTH Authentication required.' };
 
 async function started(t: Test, options: RedisServerOptions) {
-  const server = await startServer({ replicas: 1, port: 0, password: 'secret', ...options });
+  const server = await startServer({
+    replicas: 1,
+    port: 0,
+    password: 'secret',
+    memory: options.dataDir === undefined,
+    ...options,
+  });
   t.teardown(() => server.close());
   return server;
 }

@@ -9,6 +9,7 @@ file.setTimeout(0);
 test('admin: the command line warns, and CONCLAVE.ADMIN logs and replies OK', async (t) => {
   const lines: string[] = [];
   await using server = await startServer({
+    memory: true,
     port: 0,
     onEvent: (it) => it.type === 'log' && lines.push(it.message),
   });

@@ -25,7 +25,7 @@ interface Pair {
 
 async function startPair(t: Test, ...redisFlags: string[]): Promise<Pair> {
   const folder = t.testdir({ 'migrate.lua': blocksUnder(MIGRATE, 'lua').join('') });
-  const server = await startServer({ port: 0, replicas: 1 });
+  const server = await startServer({ port: 0, replicas: 1, memory: true });
   t.teardown(() => server.close());
   const conclave = { port: server.port, client: new WireClient(server.port) };
   t.teardown(() => conclave.client.close());

@@ -8,7 +8,7 @@ test('serve: a new store has one group, or two in cluster mode, and keeps them',
     return server.groups.length;
   };
   const dataDir = t.testdir();
-  t.equal(await groupsOf({}), 1);
+  t.equal(await groupsOf({ memory: true }), 1);
   t.equal(await groupsOf({ dataDir, cluster: true }), 2);
   t.equal(await groupsOf({ dataDir }), 2);
 });

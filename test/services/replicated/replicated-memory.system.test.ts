@@ -25,6 +25,7 @@ test("replicated: the owner is warned when half of a replica's heap is taken", a
     let told;
     const warned = new Promise((resolve) => { told = resolve; });
     const machine = await startReplicated({
+      memory: true,
       stateMachine: pathToFileURL(${JSON.stringify(join(directory, 'hoarder.mjs'))}),
       replicas: 1,
       onEvent: (event) => {

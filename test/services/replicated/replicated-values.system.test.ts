@@ -58,7 +58,7 @@ test('replicated: logs and snapshots of version 0.1.0 open, and then accept any 
 });
 
 test('raft: a command that is neither text nor bytes is refused, not truncated', async (t) => {
-  const raft = await RaftCluster.start({ nodes: 1 });
+  const raft = await RaftCluster.start({ nodes: 1, memory: true });
   t.teardown(() => raft.close());
   for (const command of [Float64Array.of(1.5), new ArrayBuffer(2), { a: 1 }, 'half \ud83d']) {
     await t.rejects(raft.submit(command as string), { code: 'USAGE' });

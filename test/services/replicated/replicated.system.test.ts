@@ -67,7 +67,8 @@ test('replicated: a bank that loses no money, whatever happens to its replicas',
 
 test('replicated: a module that is not a state machine is reported', async (t) => {
   const wrong = (text: string) => new URL(`data:text/javascript,${encodeURIComponent(text)}`);
-  const start = (text: string) => startReplicated({ stateMachine: wrong(text), replicas: 1 });
+  const start = (text: string) =>
+    startReplicated({ stateMachine: wrong(text), replicas: 1, memory: true });
   await t.rejects(start('export const x = 1'), { code: 'APP', message: /does not export a state/ });
   await t.rejects(start('throw new Error("no")'), { code: 'APP', message: /cannot be loaded: no/ });
   const half = 'export default () => ({ apply() {} })';
@@ -87,7 +88,7 @@ test('replicated: an operation that returns a promise is refused (I8)', async (t
 });
 
 test('replicated: an operation that no replica can answer has an unknown outcome', async (t) => {
-  const bank = await startReplicated({ stateMachine: BANK, replicas: 3 });
+  const bank = await startReplicated({ stateMachine: BANK, replicas: 3, memory: true });
   t.teardown(() => bank.close());
   await bank.submit({ open: 'a', amount: 1 });
   const leader = await bank.leader();

@@ -116,7 +116,8 @@ export default defineSystem({ actors: { lamp: { machine, persist: false } } });`
     'main.mjs': `import { once } from 'node:events';
 import { startSystem } from 'conclave/system';
 const seen = [];
-const system = await startSystem({ module: './lamp.mjs', inspect() {}, onSnapshot: (_, it) => seen.push(it.value) });
+await startSystem({ module: './lamp.mjs', inspect() {} }).catch((it) => console.error(it.message));
+const system = await startSystem({ module: './lamp.mjs', onSnapshot: (_, it) => seen.push(it.value) });
 const { lamp } = system.actors;
 const { traced } = (await lamp.getSnapshot({ timeoutMs: Infinity })).context;
 lamp.subscribe(() => { throw new Error('a mistake'); });

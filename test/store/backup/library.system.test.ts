@@ -32,7 +32,7 @@ for (const [name, layout] of [
   test(`restore: versions and fencing tokens of the ${name} store never go back`, async (t) => {
     const root = t.testdir();
     const [path, dataDir] = [join(root, 'backup'), join(root, 'data')];
-    await using old = await startStore({ replicas: 1, ...layout });
+    await using old = await startStore({ replicas: 1, memory: true, ...layout });
     const clerk = old.clerk();
     await Promise.all(range(50).map((at) => clerk.put(`k${at}`, `v${at}`)));
     const held = await clerk.lock('held').acquire({ ttlMs: 600_000, releaseOnClose: false });
@@ -95,7 +95,7 @@ test('startReplicated: a backup starts a cluster, and one of its servers is reco
   const root = t.testdir();
   const [stateMachine, from] = [join(root, 'tickets.mjs'), join(root, 'backup')];
   writeFileSync(stateMachine, TICKETS);
-  await using old = await startReplicated({ stateMachine, replicas: 1 });
+  await using old = await startReplicated({ stateMachine, replicas: 1, memory: true });
   const first = await old.submit<number>('ticket');
   await old.backup(from);
   const lost = await old.submit<number>('ticket');
@@ -212,7 +212,14 @@ type Bank = Durable<{ account: typeof account; job: ReturnType<typeof jobOf> }>;
 
 function startBank(options: { dataDir?: string; groups?: number }): Promise<Bank> {
   const machines = { account, job: jobOf(options.groups === undefined) };
-  return startDurable({ machines, replicas: 1, shards: 4, leaseMs: 1_000, ...options });
+  return startDurable({
+    machines,
+    replicas: 1,
+    shards: 4,
+    leaseMs: 1_000,
+    memory: options.dataDir === undefined,
+    ...options,
+  });
 }
 
 /**
@@ -288,7 +295,7 @@ for (const size of firstOrRest([1, 2])) {
     async (t) => {
       const root = t.testdir();
       const from = join(root, 'backup');
-      await using old = await startStore({ replicas: 1, groups: 1 });
+      await using old = await startStore({ replicas: 1, groups: 1, memory: true });
       await old.backup(from);
       for (const name of ['standby-0', 'main']) await restore({ from, dataDir: join(root, name) });
       const peerPorts = await freePorts(size);
@@ -313,7 +320,7 @@ for (const size of firstOrRest([1, 2])) {
 
 test('restore: the first start lets the main thread run while it installs the data', async (t) => {
   const [from, dataDir] = [join(t.testdir(), 'backup'), join(t.testdirName, 'data')];
-  await using old = await startStore({ replicas: 1 });
+  await using old = await startStore({ replicas: 1, memory: true });
   await old.backup(from);
   await restore({ from, dataDir });
   const isPending = () => existsSync(join(dataDir, 'restore.backup'));
@@ -330,7 +337,7 @@ test('restore: the first start lets the main thread run while it installs the da
 });
 
 test('backup: it names the replicas that are down if a group has no majority', async (t) => {
-  await using store = await startStore({ replicas: 3 });
+  await using store = await startStore({ replicas: 3, memory: true });
   for (const node of ['n1', 'n2']) await store.kill(node);
   await t.rejects(store.backup(join(t.testdir(), 'backup')), {
     code: 'TIMEOUT',

@@ -23,7 +23,12 @@ file.setTimeout(0);
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 
 async function serverWith(t: Test, options: RedisServerOptions) {
-  const server = await startServer({ port: 0, replicas: 1, ...options });
+  const server = await startServer({
+    port: 0,
+    replicas: 1,
+    memory: options.dataDir === undefined,
+    ...options,
+  });
   const wire = new WireClient(server.port);
   t.teardown(() => {
     wire.close();

@@ -177,7 +177,7 @@ test('limits: the other servers log which voter is full', async (t) => {
 });
 
 test('limits: locks count toward the memory limit', async (t) => {
-  await using store = await startStore({ replicas: 1, maxMemory: 2 * MB });
+  await using store = await startStore({ replicas: 1, maxMemory: 2 * MB, memory: true });
   const options = { owner: 'o'.repeat(100_000), ttlMs: 600_000, releaseOnClose: false };
   let code = 'accepted';
   for (let at = 0; at < 2_000 && code === 'accepted'; at++) {

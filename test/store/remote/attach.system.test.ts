@@ -114,7 +114,7 @@ test('attach: both ends must know the private file of this very directory', asyn
   t.equal(readAttachPort(join(folder, 'copy')), undefined);
   await t.rejects(startStore({ dataDir }), { code: 'DATA_LOCKED', message: /pass attach: true/ });
   await t.rejects(startDurable({ dataDir, attach: true, machines }), { code: 'REFUSED' });
-  await t.rejects(startStore({ attach: true }), { code: 'USAGE' });
+  await t.rejects(startStore({ attach: true, memory: true }), { code: 'USAGE' });
 });
 
 const LOSSES: Record<string, (dataDir: string) => void> = {

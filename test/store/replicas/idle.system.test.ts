@@ -37,9 +37,13 @@ async function untilQuiet(system: ActorSystem): Promise<string> {
 }
 
 test('shards: an idle store sends no requests, and still follows the controller', async (t) => {
-  const [store, system] = await openStore(KV, { groups: 2, shards: 4, replicas: 1 }, async (it) => {
-    return [new KvStore(localAccess(it, await it.started)), it.replicas.system] as const;
-  });
+  const [store, system] = await openStore(
+    KV,
+    { memory: true, groups: 2, shards: 4, replicas: 1 },
+    async (it) => {
+      return [new KvStore(localAccess(it, await it.started)), it.replicas.system] as const;
+    },
+  );
   t.teardown(() => store.close());
   const [admin, clerk] = [store.admin(), store.clerk()];
   await clerk.put('key', 'value');

@@ -16,6 +16,6 @@ test('lifecycle: a conflict is reported in every state until the threads stop', 
 });
 
 test('lifecycle: a store starts with a null signal', async (t) => {
-  const store = await startStore({ replicas: 1, signal: null as never });
+  const store = await startStore({ replicas: 1, signal: null as never, memory: true });
   await t.resolves(store.close());
 });

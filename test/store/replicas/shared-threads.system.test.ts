@@ -68,13 +68,16 @@ test('shared threads: a replica is killed, crashes and restarts alone, and leaks
 
 test('shared threads: the first replicas lead at a start, with no election timeout', async (t) => {
   const options = { electionMinMicros: 600_000_000, electionMaxMicros: 1_200_000_000 };
-  const store = await startStore({ groups: 4, options });
+  const store = await startStore({ groups: 4, options, memory: true });
   t.teardown(() => store.close());
   for (const gid of [1, 2, 3, 4]) t.equal(await store.leader(gid), `g${gid}n1`);
 });
 
 test('shared threads: the number of threads is checked', async (t) => {
-  await t.rejects(startStore({ groups: 2, threads: 0 }), { code: 'USAGE', message: /1 to 256/ });
+  await t.rejects(startStore({ groups: 2, threads: 0, memory: true }), {
+    code: 'USAGE',
+    message: /1 to 256/,
+  });
 });
 
 /** Holds every sync of group 1's logs for as long as the file `trigger` exists. */

@@ -54,8 +54,11 @@ test('startStore: a failover is logged and counted, and counters survive a resta
     onEvent: (event) => event.type === 'log' && lines.push(event),
   });
   t.teardown(() => store.close());
-  await t.rejects(startStore({ telemetry }), { code: 'USAGE', message: /for each store/ });
-  await t.rejects(startStore({ telemetry: {} as never }), { code: 'USAGE' });
+  await t.rejects(startStore({ telemetry, memory: true }), {
+    code: 'USAGE',
+    message: /for each store/,
+  });
+  await t.rejects(startStore({ telemetry: {} as never, memory: true }), { code: 'USAGE' });
   const clerk = store.clerk();
   for (let n = 0; n < 20; n++) await clerk.put(`k${n}`, 'v');
   await ready();
@@ -250,7 +253,12 @@ test('startDurable: instances are counted, and their ids and data stay private',
       paying: { after: { 1: { actions: assign({ card: fail }) } } },
     },
   });
-  const durable = await startDurable({ telemetry, machines: { order }, onError: () => {} });
+  const durable = await startDurable({
+    telemetry,
+    machines: { order },
+    onError: () => {},
+    memory: true,
+  });
   t.teardown(() => durable.close());
   await durable.create('order', 'SECRET-first');
   await (await durable.create('order', 'SECRET-second')).send({ type: 'SECRET-event' });
@@ -266,7 +274,14 @@ test('startServer: the certificate for clients has a metric and log events', asy
   const certs = join(folder, 'server');
   await makeAuthority(folder, 90);
   await makeServerCertificate(folder, certs, { hosts: ['127.0.0.1'], days: 20 });
-  const server = await startServer({ telemetry, port: 0, replicas: 1, certs, tls: true });
+  const server = await startServer({
+    telemetry,
+    port: 0,
+    replicas: 1,
+    certs,
+    tls: true,
+    memory: true,
+  });
   t.teardown(() => server.close());
   const [name, label] = ['certificate_expiry_timestamp_seconds', 'port="redis",kind="own"'];
   const seconds = sumIn(await telemetry.metrics(), name, label) - Date.now() / 1000;
@@ -337,7 +352,13 @@ test('the alert rule sees the refused writes and the timeouts of the library', a
   ] as const) {
     const { telemetry } = await observed(t);
     const machines = { holder: createMachine({ context: ({ input }) => ({ input }) }) };
-    await using durable = await startDurable({ machines, telemetry, replicas: 1, ...options });
+    await using durable = await startDurable({
+      machines,
+      telemetry,
+      replicas: 1,
+      memory: true,
+      ...options,
+    });
     if (code === 'TIMEOUT') await durable.store.kill(durable.store.leader());
     const call = { input: 'x'.repeat(100_000), timeoutMs: code === 'TIMEOUT' ? 10 : 60_000 };
     let count = 0;

@@ -5,7 +5,7 @@ import { startStore } from '../../../src/services/kv/index.js';
 file.setTimeout(0);
 
 test('shards: after a slow move and a `leave`, the clock of every shard runs', async (t) => {
-  const store = await startStore({ groups: 2, shards: 4, replicas: 1 });
+  const store = await startStore({ groups: 2, shards: 4, replicas: 1, memory: true });
   t.teardown(() => store.close());
   const [admin, clerk] = [store.admin(), store.clerk()];
   const names = Array.from({ length: 16 }, (_, at) => `name${at}`);

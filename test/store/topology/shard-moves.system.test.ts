@@ -78,7 +78,7 @@ test('a new or restored store has all its shards when it has started', async (t)
   const from = join(t.testdir(), 'backup');
   const dataDir = join(t.testdirName, 'restored');
   const size = { groups: 3, replicas: 1 };
-  await using created = await startStore({ ...size, shards: 1024 });
+  await using created = await startStore({ ...size, memory: true, shards: 1024 });
   t.has(await created.admin().status(), { complete: 1 });
   await created.backup(from);
   await restore({ from, dataDir });
@@ -88,7 +88,15 @@ test('a new or restored store has all its shards when it has started', async (t)
 
 test('admin status shows the serving groups, the moves, and the sizes and rates', async (t) => {
   const { telemetry, untilMoves } = await observed(t);
-  const options = { port: 0, groups: 2, replicas: 1, shards: SHARDS, telemetry, ...STALLED };
+  const options = {
+    port: 0,
+    groups: 2,
+    replicas: 1,
+    memory: true,
+    shards: SHARDS,
+    telemetry,
+    ...STALLED,
+  };
   await using server = await startServer(options);
   const status = async (...flags: string[]) =>
     (await conclaveHere(['admin', '--port', `${server.port}`, 'status', ...flags])).stdout;
@@ -125,7 +133,13 @@ test('admin status shows the serving groups, the moves, and the sizes and rates'
 });
 
 test('admin status lists the shards of a group that is down with the controller', async (t) => {
-  await using server = await startServer({ port: 0, groups: 2, replicas: 1, shards: SHARDS });
+  await using server = await startServer({
+    port: 0,
+    groups: 2,
+    replicas: 1,
+    shards: SHARDS,
+    memory: true,
+  });
   const status = async () =>
     (await conclaveHere(['admin', '--port', `${server.port}`, 'status'])).stdout;
   await until(async () => /^configuration 1$/m.test(await status()));

@@ -28,7 +28,8 @@ function failureOf(task: SeedTask) {
   if (HAS_REPEATS) return runSeed(task).result.failure;
   try {
     const nodes = usualNodes(task.scenario, task.seed);
-    return simulate({ ...task, nodes, crc: crc32 }).violations[0];
+    const { scenario, seed, bug, durationMicros } = task;
+    return simulate({ scenario, seed, bug, durationMicros, nodes, crc: crc32 }).violations[0];
   } catch {
     // An injected bug can make a run throw. The command reports that as a failure of its own kind.
     return runSeed(task).result.failure;

@@ -13,10 +13,9 @@ import type {
 } from 'xstate';
 import { idOf, machineOf, READ, shardOf, type View } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
+import { BOOLEAN, checkCallOptions } from '../../../runtime/support/misspelt.js';
 import { leavesOf } from '../../../runtime/xstate/snapshots.js';
 import { type RequestOptions, withCloseReason } from '../../../store/clients/base-client.js';
-import { IN_INSTANCE, refuseConditions } from '../../../store/clients/conditions.js';
 import type { PromiseRetry } from '../definition.js';
 import { type Backend, call, limited, query, readerOf } from '../host/calls.js';
 import type { Subscriber } from '../instance/subscribers.js';
@@ -134,8 +133,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     options?: SendOrCreateOptions<InputFrom<Machine>>,
   ): Promise<SnapshotFrom<Machine>> {
     return call(this.#backend, this.#key, options, () => {
-      refuseConditions('send', options, IN_INSTANCE);
-      if (options !== undefined) warnOfUnknownOptions('send', options, SEND_OPTIONS);
+      checkCallOptions('send', options, SEND_OPTIONS);
       checkEvent(event);
       this.#backend.assertCapacity((shards) => shardOf(this.#key, shards));
       const idempotencyKey = options?.idempotencyKey;
@@ -153,22 +151,23 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   /** Resolves with a snapshot that includes every send that has finished, in any process. */
   getSnapshot(options?: RequestOptions): Promise<SnapshotFrom<Machine>>;
   getSnapshot(options?: RequestOptions): unknown {
-    warnOfUnknownOptions('getSnapshot', options, CALL_OPTIONS);
-    return call(this.#backend, this.#key, options, () => ({ type: 'read' }));
+    return call(this.#backend, this.#key, options, () => {
+      checkCallOptions('getSnapshot', options, CALL_OPTIONS);
+      return { type: 'read' };
+    });
   }
 
   /** Deletes the instance, cancels its timers and stops its jobs. No exit action runs. */
   delete(options?: RequestOptions): Promise<void> {
     return call(this.#backend, this.#key, options, () => {
-      refuseConditions('delete', options, IN_INSTANCE);
-      warnOfUnknownOptions('delete', options, CALL_OPTIONS);
+      checkCallOptions('delete', options, CALL_OPTIONS);
       return { type: 'delete' };
     });
   }
 
   /** Resolves with the reason why the instance is suspended, or with undefined if it is not. */
   async suspension(options?: RequestOptions): Promise<string | undefined> {
-    warnOfUnknownOptions('suspension', options, CALL_OPTIONS);
+    checkCallOptions('suspension', options, CALL_OPTIONS);
     return suspensionOf(headerOf((await this.#read(options)).record));
   }
 
@@ -185,8 +184,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    * actions. Rejects if a step fails again. Any other instance stays as it is.
    */
   async retry(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
-    refuseConditions('retry', options, IN_INSTANCE);
-    warnOfUnknownOptions('retry', options, CALL_OPTIONS);
+    checkCallOptions('retry', options, CALL_OPTIONS);
     await call(this.#backend, this.#key, options, () => ({ type: 'retry' }));
     return this.#snapshotAfter('retry', options);
   }
@@ -197,8 +195,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    * succeeded, the call rejects with `REFUSED`, unless `force` is set.
    */
   async skip(options?: SkipOptions): Promise<SnapshotFrom<Machine>> {
-    refuseConditions('skip', options, IN_INSTANCE);
-    warnOfUnknownOptions('skip', options, { ...CALL_OPTIONS, force: 0 });
+    checkCallOptions('skip', options, { ...CALL_OPTIONS, force: BOOLEAN });
     const { record } = await this.#read(options);
     if (!isSkippable(headerOf(record), stateOf(record) !== '')) {
       const message = `${this.#key} has no state without its creation; call retry() or delete()`;
@@ -239,19 +236,19 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   async history(
     options?: RequestOptions & { readonly limit?: number },
   ): Promise<readonly HistoryStep[]> {
-    warnOfUnknownOptions('history', options, { ...CALL_OPTIONS, limit: 0 });
+    checkCallOptions('history', options, { ...CALL_OPTIONS, limit: 0 });
     return (await readHistory(readerOf(this.#backend, options), this.#key, options?.limit)).steps;
   }
 
   /** Resolves with the creation and update times. They do not need the option `history`. */
   async times(options?: RequestOptions): Promise<InstanceTimes> {
-    warnOfUnknownOptions('times', options, CALL_OPTIONS);
+    checkCallOptions('times', options, CALL_OPTIONS);
     return (await readHistory(readerOf(this.#backend, options), this.#key, 0)).times;
   }
 
   /** Resolves with the pending timers of the instance and of its children, earliest first. */
   async timers(options?: RequestOptions): Promise<readonly PendingTimer[]> {
-    warnOfUnknownOptions('timers', options, CALL_OPTIONS);
+    checkCallOptions('timers', options, CALL_OPTIONS);
     let view = await this.#read(options);
     let tree = this.#backend.host.load(view);
     if (tree.isUpgraded) {
@@ -276,11 +273,11 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    * Resolves with the first snapshot that satisfies the predicate, starting with the current one.
    * Rejects with `FINISHED` if the instance finishes first. It has no timeout by default.
    */
-  waitFor(
+  async waitFor(
     predicate: (snapshot: SnapshotFrom<Machine>) => boolean,
     options?: RequestOptions,
   ): Promise<SnapshotFrom<Machine>> {
-    warnOfUnknownOptions('waitFor', options, CALL_OPTIONS);
+    checkCallOptions('waitFor', options, CALL_OPTIONS);
     const limits = { ...this.#backend, timeoutMs: undefined };
     return limited('waiting for', this.#key, options, limits, (resolve, reject) => {
       checkFunction('the predicate of waitFor', predicate);

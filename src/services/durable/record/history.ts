@@ -59,7 +59,7 @@ export interface HistoryStep {
  *
  * @example
  * const onStep = ({ id, event, to }: CommittedStep) => console.log(id, event, to);
- * const durable = await startDurable({ machines: { order }, onStep });
+ * const durable = await startDurable({ machines: { order }, onStep, memory: true });
  */
 export interface CommittedStep extends Omit<HistoryStep, 'number'> {
   readonly machine: string;

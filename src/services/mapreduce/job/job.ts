@@ -12,7 +12,7 @@ import type {
 } from '../../../../machines/mapreduce/messages.js';
 import { onAbort } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
-import { refuseMisspelt } from '../../../runtime/support/misspelt.js';
+import { checkOptions } from '../../../runtime/support/misspelt.js';
 import { performance, sleep } from '../../../runtime/support/timers.js';
 import { copyEnvironment, type JobEnvironment } from '../job-environment.js';
 import {
@@ -57,7 +57,7 @@ export async function mapReduceWith(
   environment: JobEnvironment,
   options: MapReduceOptions,
 ): Promise<MapReduceReport> {
-  refuseMisspelt('mapReduce', options, JOB_OPTIONS);
+  checkOptions('mapReduce', options, JOB_OPTIONS);
   throwIfAborted(options.signal);
   const startedAt = performance.now();
   const plan = await planJob(options, environment).catch((error: unknown) => {

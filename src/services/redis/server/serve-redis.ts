@@ -4,6 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { DEFAULT_MOVER } from '../../../../actors/mover/mover.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { GroupLayout } from '../../../../machines/topology/layout.js';
 import { packageVersion } from '../../../runtime/platform/package-version.js';
@@ -12,7 +13,15 @@ import type { Abortable } from '../../../runtime/support/aborted.js';
 import { isLoopback, plainHost } from '../../../runtime/support/addresses.js';
 import { messageOf, usage } from '../../../runtime/support/errors.js';
 import { assertFree } from '../../../runtime/support/listening.js';
-import { type NamesOf, refuseMisspelt } from '../../../runtime/support/misspelt.js';
+import {
+  BOOLEAN,
+  checkOptions,
+  FUNCTION,
+  type NamesOf,
+  NUMBER,
+  rulesOf,
+  STRING,
+} from '../../../runtime/support/misspelt.js';
 import { clearInterval, setInterval, unixMs } from '../../../runtime/support/timers.js';
 import type { ActorSystem } from '../../../runtime/system/actor-system.js';
 import {
@@ -45,7 +54,7 @@ import { assertLayout } from './server-layout.js';
 import type { ServerStore } from './server-store.js';
 import { openTlsFiles, type RedisTlsOptions } from './tls-option.js';
 
-/** The options of `startServer`. All of them are optional. */
+/** The options of `startServer`. */
 export interface RedisServerOptions extends Omit<ShardedOptions, 'diskSpace'>, JoinOptions {
   /**
    * The number of replica groups that share the shards. An existing data directory keeps its
@@ -98,22 +107,22 @@ export interface RedisServerOptions extends Omit<ShardedOptions, 'diskSpace'>, J
 
 const OPTIONS: NamesOf<RedisServerOptions> = {
   ...GROUP_OPTIONS,
-  groups: 0,
-  shards: 0,
-  balanceMs: 0,
-  threads: 0,
+  groups: NUMBER,
+  shards: NUMBER,
+  balanceMs: NUMBER,
+  threads: NUMBER,
   mover: 0,
   maxMemory: 0,
-  diskSpace: 0,
-  host: 0,
-  port: 0,
-  cluster: 0,
-  announce: 0,
+  diskSpace: FUNCTION,
+  host: STRING,
+  port: NUMBER,
+  cluster: BOOLEAN,
+  announce: STRING,
   sentinelNames: 0,
-  password: 0,
+  password: STRING,
   tls: 0,
-  adminTrustLoopback: 0,
-  clientsMax: 0,
+  adminTrustLoopback: BOOLEAN,
+  clientsMax: NUMBER,
   times: 0,
   ...JOIN_OPTIONS,
 };
@@ -145,13 +154,14 @@ export const DEFAULT_PORT = 6380;
  * of `startStore`.
  *
  * @example
- * const server = await startServer({ port: 0, replicas: 3 });
+ * const server = await startServer({ port: 0, replicas: 3, memory: true });
  * console.log(`redis://${server.host}:${server.port}`);
  * await server.close();
  */
 export async function startServer(options: RedisServerOptions = {}): Promise<RedisServer> {
-  refuseMisspelt('startServer', options, OPTIONS);
-  refuseMisspelt('times', options.times, DEFAULT_TIMES);
+  checkOptions('startServer', options, OPTIONS);
+  checkOptions('times', options.times, rulesOf(DEFAULT_TIMES));
+  checkOptions('mover', options.mover, rulesOf(DEFAULT_MOVER));
   const { password, dataDir, replicas, shards, cluster, join } = options;
   const host = plainHost(options.host ?? DEFAULT_HOST);
   const tlsFiles = openTlsFiles(options.tls, options.certs);
@@ -195,7 +205,7 @@ function tryAdminToken(
  * A running Redis-compatible server, as returned by `startServer`.
  *
  * @example
- * const server = await startServer({ port: 0 });
+ * const server = await startServer({ port: 0, memory: true });
  * await server.kill(server.leader()); // the other replicas elect a new leader
  * await server.close();
  */

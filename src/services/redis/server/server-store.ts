@@ -6,7 +6,7 @@ import type { AdminOptions, ShardAdmin } from '../../../store/topology/shard-adm
  * Administers the store behind a Redis server, like `conclave admin`.
  *
  * @example
- * const server = await startServer({ port: 0 });
+ * const server = await startServer({ port: 0, memory: true });
  * await server.store.admin.join(2);
  */
 export interface ServerStore {

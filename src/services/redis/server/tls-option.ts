@@ -1,6 +1,7 @@
 /** Validates the `tls` option of `startServer`. */
 import { join, resolve } from 'node:path';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
+import { checkOptions, STRING } from '../../../runtime/support/misspelt.js';
 import { unixMs } from '../../../runtime/support/timers.js';
 import { TlsFiles } from '../../../runtime/tls/tls-files.js';
 
@@ -8,7 +9,7 @@ import { TlsFiles } from '../../../runtime/tls/tls-files.js';
  * The PEM files for TLS on the Redis port. The server reloads them when they change.
  *
  * @example
- * await startServer({ tls: { certFile: 'fullchain.pem', keyFile: 'key.pem' } });
+ * await startServer({ dataDir: 'data', tls: { certFile: 'fullchain.pem', keyFile: 'key.pem' } });
  */
 export interface RedisTlsOptions {
   /** The server's certificate, then any intermediate ones; default: `server.crt` in `certs`. */
@@ -22,7 +23,7 @@ export interface RedisTlsOptions {
   readonly clientCaFile?: string;
 }
 
-const OPTIONS = { certFile: 0, keyFile: 0, clientCaFile: 0 };
+const OPTIONS = { certFile: STRING, keyFile: STRING, clientCaFile: STRING };
 
 /** Returns undefined if TLS is off. Throws `USAGE`, or `INPUT` for an unusable file. */
 export function openTlsFiles(
@@ -31,12 +32,10 @@ export function openTlsFiles(
 ): TlsFiles | undefined {
   if (tls === undefined || tls === false) return undefined;
   const given = tls === true ? {} : tls;
-  // An ignored `ca` or `requestCert` would leave the port open to clients without a certificate.
-  const isValid = ([name, path]: [string, unknown]): boolean =>
-    path === undefined || (Object.hasOwn(OPTIONS, name) && typeof path === 'string');
-  if (typeof given !== 'object' || given === null || !Object.entries(given).every(isValid)) {
+  if (typeof given !== 'object' || given === null) {
     throw usage('tls must be true, or an object with the paths certFile, keyFile and clientCaFile');
   }
+  checkOptions('tls', given, OPTIONS);
   if ((given.certFile === undefined) !== (given.keyFile === undefined)) {
     throw usage('TLS needs a certificate and its key: give both --tls-cert and --tls-key');
   }

@@ -2,7 +2,7 @@
 import type { Address } from '../../../../actors/ports.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
+import { checkOptions } from '../../../runtime/support/misspelt.js';
 import type { ActorSystem } from '../../../runtime/system/actor-system.js';
 import { APPLICATION, memberOf, partitionsOf, type SystemNames } from '../messaging/addresses.js';
 import type { CloseOptions, RunningSystem, ThreadsOnly } from '../options.js';
@@ -92,7 +92,7 @@ export function reportExit(
 /** A program may pass `close` as a callback, which then gets other arguments. */
 function checkedClose(options: CloseOptions | undefined): CloseOptions {
   if (options?.constructor === Object) {
-    warnOfUnknownOptions('close', options, { drainMs: 0, finishPromises: 0 });
+    checkOptions('close', options, { drainMs: 0, finishPromises: 0 });
   }
   const drainMs = options?.drainMs;
   const finishPromises = options?.finishPromises ?? true;

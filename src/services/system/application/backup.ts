@@ -14,7 +14,7 @@ import { processClock } from '../../../runtime/host/clock.js';
 import { ACTORS, actorPath } from '../../../runtime/storage/directory/actor-path.js';
 import { interrupted, onAbort, signalOf } from '../../../runtime/support/aborted.js';
 import { ConclaveError, messageWithRemedy, usage } from '../../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
+import { checkOptions } from '../../../runtime/support/misspelt.js';
 import { unixMs } from '../../../runtime/support/timers.js';
 import { localPath } from '../../../runtime/support/user-module.js';
 import type { ActorSystem } from '../../../runtime/system/actor-system.js';
@@ -66,7 +66,7 @@ export class Backups {
   }
 
   async take(destination: string | URL, options: CallOptions = {}): Promise<SystemBackup> {
-    warnOfUnknownOptions('backup', options, CALL_OPTIONS);
+    checkOptions('backup', options, CALL_OPTIONS);
     const timeoutMs = timeoutOf('backup', options);
     const path = this.#pathOf(destination);
     const signal = signalOf(options);

@@ -5,7 +5,7 @@ import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import { failureError } from '../../../runtime/host/failure.js';
 import { signalOf } from '../../../runtime/support/aborted.js';
 import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
-import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
+import { checkCallOptions } from '../../../runtime/support/misspelt.js';
 import { familyCounts, filterOf, firstMembers } from '../families/member-search.js';
 import {
   APPLICATION,
@@ -103,7 +103,7 @@ export class References {
     const partitions = partitionsOf(name).map((it) => this.#placements.get(it) as Placement);
     const { machine } = (partitions[0] as Placement).reader;
     const list = async (options: MemberListOptions = {}) => {
-      warnOfUnknownOptions('list', options, LIST_OPTIONS);
+      checkCallOptions('list', options, LIST_OPTIONS);
       const checked = this.#limitsOf('list', options);
       const filter = filterOf(name, machine, options);
       const lists = partitions.map(({ reader }) => reader.list(name, checked, filter));
@@ -199,7 +199,7 @@ export class References {
   }
 
   #checked(method: string, options: CallOptions = {}, defaultMs?: number): Required<CallOptions> {
-    warnOfUnknownOptions(method, options, CALL_OPTIONS);
+    checkCallOptions(method, options, CALL_OPTIONS);
     return this.#limitsOf(method, options, defaultMs);
   }
 
@@ -214,7 +214,7 @@ function checkedCall(
   method: keyof typeof KINDS,
   options: EventOptions = {},
 ): Required<CallOptions> & MessageOptions {
-  warnOfUnknownOptions<CallOptions>(
+  checkCallOptions<CallOptions>(
     method,
     options,
     method === 'remove' ? CALL_OPTIONS : EVENT_OPTIONS,

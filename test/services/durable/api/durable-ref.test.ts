@@ -428,17 +428,16 @@ test('a timer that a deploy adds counts only from the commit of its upgrade', as
   }
 });
 
-test('every method warns of an unknown option', async (t) => {
+test('every method refuses an unknown option', async (t) => {
   const ref: Untyped = (await start()).ref;
-  const warnings = t.capture(process, 'emitWarning');
   const methods = 'getSnapshot suspension retry skip history times timers delete'.split(' ');
-  await ref.send(GO, { other: 1 });
-  await ref.waitFor(Boolean, { other: 1 });
-  for (const it of methods) await ref[it]({ other: 1 });
-  t.same(
-    warnings.args().map(([it]) => String(it).split(' ')[0]),
-    ['send', 'waitFor', ...methods],
-  );
+  const refusal = (it: string) => ({
+    code: 'USAGE',
+    message: new RegExp(`^${it} has no option 'other'`),
+  });
+  await t.rejects(ref.send(GO, { other: 1 }), refusal('send'));
+  await t.rejects(ref.waitFor(Boolean, { other: 1 }), refusal('waitFor'));
+  for (const it of methods) await t.rejects(ref[it]({ other: 1 }), refusal(it));
 });
 
 test('a call that has finished or was aborted does not count as a timeout', async (t) => {

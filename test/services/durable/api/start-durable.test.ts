@@ -38,7 +38,12 @@ test('a store with an instance of each status', async (t) => {
     if (reported.add(id).size === 3) onAllReported();
     fail();
   };
-  const durable: Untyped = await startDurable({ machines: { m }, onError, replicas: 1 });
+  const durable: Untyped = await startDurable({
+    machines: { m },
+    onError,
+    replicas: 1,
+    memory: true,
+  });
   t.teardown(() => durable.close());
   for (const id of ids) await durable.get('m', id).send({ type: id }, { create: true });
   await allReported;
@@ -77,46 +82,49 @@ test('a store with an instance of each status', async (t) => {
       () => durable.checkDeploy({ machines: { m }, migrat: {} }),
       () => durable.close({ drainMs: -1 }),
       () => durable.close({ drainMs: '1' }),
-      () => startDurable({ machines: { m }, timeoutMs: -1 }),
+      () => startDurable({ machines: { m }, timeoutMs: -1, memory: true }),
     ];
     for (const call of calls) await t.rejects(call, { code: 'USAGE' }, String(call));
   });
 
-  await t.test('create copies its input, and unknown options cause warnings', async (t) => {
+  await t.test('create copies its input, and unknown options are refused', async (t) => {
     const input = { cents: 1 };
-    const created = durable.create('m', 'new', { input, first: 1 });
+    const created = durable.create('m', 'new', { input });
     input.cents = 2;
     t.same((await (await created).send(GO)).context, { input: { cents: 1 } });
-    await listed({ second: 1 });
-    await durable.count('m', { third: 1 });
-    await durable.checkDeploy({ machines: { m } }, { fourth: 1 });
-    t.match(messages().join(), /first.*second.*third.*fourth/s);
+    const unknown = { code: 'USAGE', message: /has no option 'other'/ };
+    await t.rejects(durable.create('m', 'other', { other: 1 }), unknown);
+    await t.rejects(listed({ other: 1 }), unknown);
+    await t.rejects(durable.count('m', { other: 1 }), unknown);
+    await t.rejects(durable.checkDeploy({ machines: { m } }, { other: 1 }), unknown);
+    await t.rejects(durable.close({ other: 1 }), unknown);
   });
 
   await durable[Symbol.asyncDispose]();
   t.same(jobs.log, ['run', 'shutdown']);
 });
 
-test('a store without onError warns once of each error and unknown option', async (t) => {
+test('a store without onError warns once of each error', async (t) => {
   const warnings = t.capture(process, 'emitWarning');
   const jobs = new Jobs();
   const machines = { m: createMachine({ invoke: { src: jobs.promise } }) };
-  const options = { machines, replicas: 1, defaultGroups: 2 };
+  const options = { machines, replicas: 1, memory: true };
+  const internal = { ...options, defaultGroups: 2 };
+  await t.rejects(startDurable(internal), /has no option 'defaultGroups'/);
   const durable: Untyped = await startDurable(options);
   t.teardown(() => durable.close());
   t.not(await Promise.race([durable.announcement, 'pending']), 'pending');
   t.equal(durable.machines, machines);
-  t.equal(durable.store.nodes.length, 1, 'an internal option of the store has no effect');
   for (const id of '121') {
     durable.get('m', id).subscribe(fail);
     await t.rejects(durable.get('m', id).getSnapshot());
   }
   t.same((await durable.create('m', '1')).toJSON(), { machine: 'm', id: '1' });
-  await durable.close({ drainMs: 1, fifth: 1 });
+  await durable.close({ drainMs: 1 });
   t.same(jobs.log, ['run', 'shutdown'], 'a drain ends although a promise still runs');
   t.same(
-    warnings.args().flatMap(([it]) => /defaultGroups|m\/\d|fifth/.exec(String(it)) ?? []),
-    ['defaultGroups', 'm/1', 'm/2', 'fifth'],
+    warnings.args().flatMap(([it]) => /m\/\d/.exec(String(it)) ?? []),
+    ['m/1', 'm/2'],
   );
 });
 
@@ -127,12 +135,15 @@ test('a start that fails names the option, and closes its visualizer', async (t)
   }
   const close = t.captureFn(async () => {});
   const openVisualizer = async () => ({ address: '', show: fail, close });
-  await t.rejects(openDurable({ machines, attach: true }, openVisualizer), /set dataDir/);
+  await t.rejects(
+    openDurable({ machines, attach: true, memory: true }, openVisualizer),
+    /set dataDir/,
+  );
   t.equal(close.calls.length, 1);
 });
 
 test('neither a closed handle nor a call-only one takes the timers of a worker', async (t) => {
-  const store = await ownStore(DURABLE_CONTENT, { replicas: 1 });
+  const store = await ownStore(DURABLE_CONTENT, { replicas: 1, memory: true });
   t.teardown(() => store.close());
   const states = { a: { after: { 1: 'b' } }, b: { type: 'final' } };
   const options = { machines: { m: createMachine({ initial: 'a', states, output: 7 }) } };
@@ -149,7 +160,7 @@ test('neither a closed handle nor a call-only one takes the timers of a worker',
 
 test('close() lets a step commit if its actions have run', async (t) => {
   const m = createMachine({ on: { go: { actions: (): void => void durable.close() } } });
-  const durable: Untyped = await startDurable({ machines: { m }, replicas: 1 });
+  const durable: Untyped = await startDurable({ machines: { m }, replicas: 1, memory: true });
   t.teardown(() => durable.close());
   await t.resolves((await durable.create('m', '1')).send(GO));
 });

@@ -1,4 +1,4 @@
-/** Every write of every public client honours or refuses each condition. */
+/** Every write of every public client refuses the options that it would have to ignore. */
 import { t as file, type Test, test } from 'tap';
 import { createMachine } from 'xstate';
 import {
@@ -11,7 +11,6 @@ import {
   startReplicated,
   startStore,
 } from '../../../src/entry/lazy.js';
-import type { CONDITIONS } from '../../../src/store/clients/conditions.js';
 import { freePorts } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);
@@ -19,24 +18,25 @@ file.setTimeout(0);
 type Writes = Readonly<Record<string, (options: never) => unknown>>;
 
 const LOST_LOCK = { lock: '{k}lost', token: 1 };
-/** The values that set each condition. A new condition does not compile until it is listed. */
-const SET: Record<keyof typeof CONDITIONS, readonly unknown[]> = {
-  checks: [[LOST_LOCK], LOST_LOCK],
-  revision: [1, 0, null],
+/** Options that other stores have. A write that ignored one would change the wrong data. */
+const FOREIGN: Readonly<Record<string, readonly unknown[]>> = {
+  checks: [[LOST_LOCK]],
+  revision: [1, null],
+  version: [0],
   ifMissing: [true],
+  ttl: [100],
 };
-const UNSET = [{ checks: [], revision: undefined, ifMissing: false }, { checks: false }];
-/** These writes honour one condition. */
-const HONOURED = ['keepAlive ifMissing', 'transaction checks', 'create ifMissing'];
+/** These writes have one of those options. */
+const HONOURED = ['keepAlive ifMissing', 'transaction checks'];
 const LONG = { ttlMs: 86_400_000 };
 
 const merged = (fields: object, options: object): never => ({ ...fields, ...options }) as never;
 
-async function checkRefusals(t: Test, writes: Writes, advice: RegExp): Promise<void> {
+async function checkRefusals(t: Test, writes: Writes): Promise<void> {
   for (const [method, write] of Object.entries(writes)) {
-    for (const [name, values] of Object.entries(SET)) {
+    for (const [name, values] of Object.entries(FOREIGN)) {
       if (HONOURED.includes(`${method} ${name}`)) continue;
-      const message = new RegExp(`has no option '${name}': .*${advice.source}`);
+      const message = new RegExp(`has no option '${name}'`);
       for (const value of values) {
         const call = async () => write({ [name]: value } as never);
         await t.rejects(call, { code: 'USAGE', message }, `${method} with ${name}: ${value}`);
@@ -92,27 +92,42 @@ async function checkClerk(t: Test, clerk: Clerk): Promise<void> {
   const writes: Writes = {
     ...values,
     transaction: (options) => clerk.atomic(merged({ puts: [put] }, options)),
-    deleteOfAtomic: (options) => clerk.atomic({ deletes: [merged({ key }, options)] }),
   };
   const reads = 'get getBytes getVersioned getEntry getEntries getTtl list watch holder leader';
   const others = `${reads} close renewalMs granted`;
   checkListed(t, [clerk, lock, held, election, leadership], writes, others);
 
-  await checkRefusals(t, writes, /atomic/);
+  await checkRefusals(t, writes);
   t.equal(await clerk.keepAlive(key, 'stale', { ifMissing: true }), undefined);
   t.same(await clerk.atomic({ checks: [LOST_LOCK], puts: [put] }), { ok: false });
-  t.same(await clerk.getEntry(key, { checks: [LOST_LOCK] } as never), entry, 'nothing is written');
+  for (const call of [
+    () => clerk.put(key, 'stale', 100 as never),
+    () => clerk.put(key, 'stale', 'EX' as never),
+    () => clerk.put(key, 'stale', { ttlMs: '100' as never }),
+    () => clerk.put(key, 'stale', { keepTtl: 'no' as never }),
+    () => clerk.append(key, 'stale', 100 as never),
+    () => clerk.putIf(key, 'stale', entry.revision, 100 as never),
+    () => clerk.putIf(key, 'stale', 1, { ttlMs: 100 } as never),
+    () => clerk.atomic({ puts: [put] }, { ttlMs: 100 } as never),
+    () => clerk.atomic({ deletes: [{ key, revision: 1 } as never] }),
+    () => clerk.keepAlive(key, 'stale', { ifMissing: 0 as never }),
+    () => clerk.list({ match: 'temp/*' } as never).next(),
+    () => clerk.watch({ key } as never).next(),
+    () => lock.acquire(5000 as never),
+  ]) {
+    await t.rejects(call() as Promise<unknown>, { code: 'USAGE' }, String(call));
+  }
+  t.same(await clerk.getEntry(key), entry, 'nothing is written');
   t.same([await held.renew(), leadership.isLeading], [true, true]);
 
-  for (const options of UNSET) {
-    for (const [method, write] of Object.entries(values)) {
-      await t.resolves(async () => write(options as never), `${method} without a condition`);
-    }
+  for (const [method, write] of Object.entries(values)) {
+    await t.resolves(async () => write({ revision: undefined } as never), method);
   }
+  await Promise.all(['v'].map(clerk.put.bind(clerk, 'new') as never));
+  t.same(await Promise.all(['new'].map(clerk.get as never, clerk)), ['v'], 'an index is no option');
 }
 
-test('conditions: a local or remote clerk refuses those that a write would ignore', async (t) => {
-  t.capture(process, 'emitWarning');
+test('options: a local or remote clerk refuses unknown and invalid ones', async (t) => {
   const [peerPort = 0] = await freePorts(1);
   const servers = [`127.0.0.1:${peerPort}`];
   const options = { join: servers, peerPort, dataDir: t.testdir(), replicas: 1, shards: 2 };
@@ -122,7 +137,7 @@ test('conditions: a local or remote clerk refuses those that a write would ignor
   await checkClerk(t, remote.clerk());
 });
 
-test('conditions: a put of a transaction may have a revision only if it is checked', async (t) => {
+test('options: a put of a transaction may have a revision only if it is checked', async (t) => {
   await using server = await startKvServer();
   const clerk = server.clerk();
   await Promise.all([clerk.put('a', 'first'), clerk.put('b', 'second')]);
@@ -141,25 +156,25 @@ test('conditions: a put of a transaction may have a revision only if it is check
   await t.rejects(clerk.put('a', 'v', { revision: false } as never), { code: 'USAGE' });
 });
 
-test("conditions: a command for the user's state machine takes none", async (t) => {
+test("options: a command for the user's state machine takes no condition", async (t) => {
   const stateMachine = new URL('../../fixtures/bank.js', import.meta.url);
-  await using bank = await startReplicated({ stateMachine, replicas: 1 });
+  await using bank = await startReplicated({ stateMachine, replicas: 1, memory: true });
   const writes: Writes = { submit: (options) => bank.submit({ open: 'a', amount: 1 }, options) };
-  await checkRefusals(t, writes, /state machine/);
+  await checkRefusals(t, writes);
   t.equal(await bank.read('total'), 0);
 
-  await using raft = await RaftCluster.start({ nodes: 1 });
+  await using raft = await RaftCluster.start({ nodes: 1, memory: true });
   const { index, node } = await raft.submit('first');
   const proposals: Writes = {
     start: (options) => raft.start(node, 'stale', options),
     propose: (options) => raft.propose('stale', options),
     submit: (options) => raft.submit('stale', options),
   };
-  await checkRefusals(t, proposals, /state machine/);
+  await checkRefusals(t, proposals);
   t.equal((await raft.status(node)).lastIndex, index);
 });
 
-test('conditions: the writes of durable statecharts take none', async (t) => {
+test('options: the writes of durable statecharts take no condition', async (t) => {
   const door = createMachine({
     initial: 'shut',
     states: { shut: { on: { go: 'open' } }, open: {} },
@@ -173,7 +188,7 @@ test('conditions: the writes of durable statecharts take none', async (t) => {
     retry: (options) => ref.retry(options),
     skip: (options) => ref.skip(options),
   };
-  await checkRefusals(t, writes, /guard/);
+  await checkRefusals(t, writes);
   t.equal((await ref.getSnapshot()).value, 'shut');
   await t.rejects(durable.get('door', 'b').getSnapshot(), { code: 'NOT_FOUND' });
 });
