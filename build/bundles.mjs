@@ -64,8 +64,9 @@ function optionsOf(name, contents, plugins = []) {
     lineLimit: 80,
     sourcemap: 'linked',
     sourcesContent: false,
-    // Piscina starts its threads from a file in its own package. The other is never loaded.
-    external: ['piscina', './thread-modules.js', './system.mjs'],
+    // Piscina starts its threads from a file in its own package. `thread-modules.js` is never
+    // loaded, and UTF-8 does not need the large tables of `encoding.js`.
+    external: ['piscina', './thread-modules.js', './system.mjs', '@exodus/bytes/encoding.js'],
     plugins: [...plugins, importMetaUrl(urlInCommonJs)],
   };
 }

@@ -18,6 +18,11 @@ export const HOST_MODULES = [
  */
 export const EXCEPTIONS = [
   {
+    reason: "The visualizer's page bundles the library's build for browsers.",
+    names: ['getBOMEncoding'],
+    files: ['src/tools/viz/page/file-text.ts'],
+  },
+  {
     reason: "It gives a user's Raft a global object without real clocks and timers.",
     names: ['globalThis'],
     files: ['src/tools/labs/own/module-scope.ts'],

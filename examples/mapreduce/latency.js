@@ -8,13 +8,12 @@ export const splittable = true;
 
 export function map(_file, contents, emit) {
   for (const [, method, path, ms] of contents.matchAll(/^(\w+) (\S+) \d{3} (\d+)$/gm)) {
-    emit(`${method} ${path.replaceAll(/\/\d+\b/g, '/:id')}`, ms);
+    emit(`${method} ${path.replaceAll(/\/\d+\b/g, '/:id')}`, Number(ms));
   }
 }
 
-/** The values arrive as strings. */
 export function reduce(_route, values) {
-  const sorted = values.map(Number).sort((a, b) => a - b);
+  const sorted = values.toSorted((a, b) => a - b);
   const median = sorted[Math.floor(sorted.length / 2)];
   return `requests=${sorted.length} median=${median}ms max=${sorted.at(-1)}ms`;
 }

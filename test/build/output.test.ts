@@ -36,6 +36,13 @@ test("the bundle for a system's threads has no second copy of the classes that u
   );
 });
 
+test('no bundle has the tables of multi-byte encodings, which UTF-8 does not need', async (t) => {
+  const maps = readdirSync(BUNDLES).filter((name) => name.endsWith('.map'));
+  const sources = maps.flatMap((it) => JSON.parse(read(BUNDLES, it)).sources).join();
+  t.ok(sources.includes('@exodus/bytes/'));
+  t.notOk(sources.includes('multi-byte'));
+});
+
 test('the source maps of modules and chunks lead to the exact column', async (t) => {
   const files = ['../src/runtime/host/task-pool.js', ...chunks].map((it) => join(BUNDLES, it));
   const found = new Set<string | undefined>();

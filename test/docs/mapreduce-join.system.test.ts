@@ -52,6 +52,11 @@ test("the guide's join takes its delimiter from the header row, and needs that r
   await t.rejects(joined(t, 'c1,Grace\nc2,Ada\n'), failure);
 });
 
+test("the guide's join fails if a header repeats a name, but not an empty one", async (t) => {
+  await t.rejects(joined(t, 'id,name,ID\nc1,Ada,c2\n'), /two columns are named 'id'/);
+  t.equal(await joined(t, 'id,name,,\nc1,Ada,,\n'), 'c1,100,Ada\n');
+});
+
 test("the guide's join fails if an id comes again after its orders", async (t) => {
   const others = { ...ORDERS, 'in/west-customers.csv': 'id,name\nc1,Grace\n' };
   await t.rejects(runJoin(t, 'id,name\nc1,Ada\n', others), /c1 is in two customers.csv files/);

@@ -3,10 +3,10 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import type { Jiti } from 'jiti';
 import { codeOf } from '../support/errors.js';
 import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.js';
-import { detectEncoding, NotTextError } from '../text/detect-encoding.js';
 import { ASSET } from './assets.js';
 import type { SyntaxNode, SyntaxPath } from './syntax.js';
 import { jitiFor } from './typescript.js';
@@ -132,22 +132,16 @@ function importedBy(node: SyntaxNode): SyntaxNode | null | undefined {
 
 /** Returns an error for a file in UTF-16 or UTF-32, which neither Node.js nor a compiler reads. */
 export function encodingErrorOf(path: string): Error | undefined {
-  try {
-    const { encoding } = detectEncoding(sourceBytes(path).subarray(0, MARK_BYTES));
-    if (encoding === 'utf-8') return undefined;
-    return new Error(`${path} is encoded as ${encoding.toUpperCase()}; save it as UTF-8`);
-  } catch (error) {
-    if (!(error instanceof NotTextError)) throw error;
-    return new Error(`${path} is not UTF-8; ${error.message}`);
-  }
+  const head = sourceBytes(path).subarray(0, MARK_BYTES);
+  const marked = getBOMEncoding(head);
+  if (marked === 'utf-8' || (marked === null && !head.includes(0))) return undefined;
+  const problem = marked === null ? 'is not UTF-8' : `is encoded as ${marked.toUpperCase()}`;
+  return new Error(`${path} ${problem}; save it as UTF-8`);
 }
 
 /** Also decodes UTF-16, so that a search by content finds such a file, and its load explains. */
 export function sourceText(path: string): string {
-  const bytes = sourceBytes(path);
-  const mark = bytes.toString('hex', 0, 2);
-  if (mark !== 'fffe' && mark !== 'feff') return bytes.toString('utf8');
-  return new TextDecoder(mark === 'fffe' ? 'utf-16le' : 'utf-16be').decode(bytes);
+  return legacyHookDecode(sourceBytes(path));
 }
 
 /** Returns no bytes for a file that cannot be read. Loading the module reports that error. */

@@ -1,90 +1,108 @@
 /**
- * Decodes the formats of text files: byte order marks, UTF-16, compression and legacy
- * encodings. A file that identifies its format is read in that format. Any other file must be
- * UTF-8, unless the caller names an encoding. The encoding is never guessed.
+ * Decodes text files with `@exodus/bytes`, because the `TextDecoder` of Node.js deviates from the
+ * Encoding Standard. A file's encoding is that of its byte order mark, or else the encoding that
+ * the user has named, or else UTF-8. The encoding is never guessed.
  */
-import { isUtf8 } from 'node:buffer';
-import { ConclaveError } from '../support/errors.js';
-import { detectCompression } from './compression.js';
 import {
-  COMPRESSION_LAYERS_MAX,
-  detectEncoding,
-  HEAD_BYTES,
-  NotTextError,
-} from './detect-encoding.js';
+  getBOMEncoding,
+  legacyHookDecode,
+  normalizeEncoding,
+  TextDecoder,
+} from '@exodus/bytes/encoding-lite.js';
+import { usage } from '../support/errors.js';
+import { COMPRESSION_LAYERS_MAX, refuseArchive } from './archives.js';
+import { detectCompression } from './compression.js';
+import { firstBadLine, NotTextError, refuseNul } from './invalid-text.js';
 
-/** Returns the canonical name of an encoding. Throws `USAGE` if `TextDecoder` does not know it. */
-export function requireEncoding(name: string): string {
-  try {
-    return new TextDecoder(name, { fatal: true }).encoding;
-  } catch (cause) {
-    const message =
-      `there is no encoding '${name}': use a name that TextDecoder knows, such as windows-1252, ` +
-      'shift_jis or utf-16le';
-    throw new ConclaveError('USAGE', message, { cause });
-  }
+/** An encoding that the user has named, with a decoder class that has its tables. */
+export interface Encoding {
+  /** The canonical name. */
+  readonly name: string;
+  readonly Decoder: typeof TextDecoder;
 }
 
-/** A streaming decoder that throws on invalid bytes. A character may span two pieces. */
-export interface Decoder {
-  decode(piece: Uint8Array): string;
-  end(): string;
+/** Loads the library's large tables, except for UTF-8. Rejects with `USAGE` for an unknown name. */
+export async function loadEncoding(label: string | undefined): Promise<Encoding | undefined> {
+  if (label === undefined) return undefined;
+  const name = normalizeEncoding(label);
+  if (name === 'utf-8') return { name, Decoder: TextDecoder };
+  // The standard maps the encodings that it does not support, such as ISO-2022-KR, to this name.
+  if (name === null || name === 'replacement') {
+    throw usage(
+      `there is no encoding '${label}': use a name of the WHATWG Encoding Standard, such as ` +
+        'windows-1252, shift_jis or utf-16le',
+    );
+  }
+  return { name, Decoder: (await import('@exodus/bytes/encoding.js')).TextDecoder };
 }
 
-/** The characters that windows-1252 assigns to the bytes 0x80 to 0x9f. */
-const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ';
-
-/** `encoding` must be a canonical name. */
-export function decoderOf(encoding: string): Decoder {
-  if (encoding === 'windows-1252') {
-    // Some versions of Node.js decode windows-1252 as Latin-1, which has no '€'.
-    const signOf = (control: string) => WINDOWS_1252[control.charCodeAt(0) - 0x80] as string;
-    const decode = (piece: Uint8Array) => {
-      const latin = Buffer.from(piece.buffer, piece.byteOffset, piece.length).toString('latin1');
-      return latin.replace(/[\u0080-\u009f]/g, signOf);
-    };
-    return { decode, end: () => '' };
-  }
-  const decoder = new TextDecoder(encoding, { fatal: true });
-  return {
-    decode: (piece) => decoder.decode(piece, { stream: true }),
-    end: () => decoder.decode(),
-  };
+/** Returns the encoding of the file that starts with `head`, and whether a mark has named it. */
+export function encodingOf(
+  head: Uint8Array,
+  named: Encoding | undefined,
+): Encoding & { readonly hasMark: boolean } {
+  refuseArchive(head);
+  const marked = getBOMEncoding(head);
+  const { name = 'utf-8', Decoder = TextDecoder } = named ?? {};
+  return { name: marked ?? name, Decoder, hasMark: marked !== null };
 }
 
 export interface DecodeOptions {
-  /** The encoding of a file without a byte order mark. `utf-8` turns invalid bytes into U+FFFD. */
-  readonly encoding?: string | undefined;
+  /** The encoding of a file without a byte order mark. */
+  readonly encoding?: Encoding | undefined;
   /** The maximum size after decompression. */
   readonly bytesMax: number;
 }
 
-/** Decodes a whole file. Throws NotTextError, or an error from decompression or decoding. */
-export function decodeText(file: Uint8Array, { encoding, bytesMax }: DecodeOptions): string {
+/** Decodes a whole file. Throws NotTextError, or an error for an archive or from decompression. */
+export function decodeText(file: Buffer, { encoding, bytesMax }: DecodeOptions): string {
+  const bytes = decompressed(file, bytesMax);
+  const { name, Decoder } = encodingOf(bytes, encoding);
+  const text = decodeOrRefuse(
+    () => new Decoder(name, { fatal: true }).decode(bytes),
+    () =>
+      name === 'utf-8' ? `line ${firstBadLine(bytes).line} is not UTF-8` : `it is not ${name}`,
+  );
+  refuseNul(text, encoding?.name, (index) => {
+    const lines = text.slice(0, index).split('\n');
+    return `column ${(lines.at(-1) as string).length + 1} of line ${lines.length}`;
+  });
+  return text;
+}
+
+/** Like `decodeText`, but keeps NUL characters, and replaces invalid bytes with U+FFFD. */
+export function decodeLeniently(file: Buffer, bytesMax: number): string {
+  const bytes = decompressed(file, bytesMax);
+  refuseArchive(bytes);
+  return legacyHookDecode(bytes);
+}
+
+/** Converts a stream to UTF-8 without a byte order mark. Throws NotTextError for invalid bytes. */
+export async function* transcode(
+  chunks: AsyncIterable<Uint8Array>,
+  { name, Decoder }: Encoding,
+): AsyncGenerator<Buffer> {
+  const decoder = new Decoder(name, { fatal: true });
+  const convert = (chunk?: Uint8Array): Buffer => {
+    const decode = () => decoder.decode(chunk, { stream: chunk !== undefined });
+    return Buffer.from(decodeOrRefuse(decode, () => `it is not ${name}`));
+  };
+  for await (const chunk of chunks) yield convert(chunk);
+  yield convert();
+}
+
+function decodeOrRefuse(decode: () => string, describe: () => string): string {
+  try {
+    return decode();
+  } catch (cause) {
+    throw cause instanceof TypeError ? new NotTextError('invalid', describe(), { cause }) : cause;
+  }
+}
+
+function decompressed(file: Buffer, bytesMax: number): Buffer {
   let bytes = file;
   for (let layers = 0; layers < COMPRESSION_LAYERS_MAX; layers++) {
     bytes = detectCompression(bytes)?.decompress(bytes, bytesMax) ?? bytes;
   }
-  const form = detectEncoding(bytes.subarray(0, HEAD_BYTES), encoding);
-  const { buffer, byteOffset, length } = bytes.subarray(form.bomBytes);
-  const body = Buffer.from(buffer, byteOffset, length);
-  if (form.encoding !== 'utf-8') {
-    const decoder = decoderOf(form.encoding);
-    return decoder.decode(body) + decoder.end();
-  }
-  // Replacing invalid bytes with U+FFFD would make different texts equal.
-  if (encoding === undefined && !isUtf8(body)) {
-    throw new NotTextError(`line ${firstBadLine(body).line} is not UTF-8: save the file as UTF-8`);
-  }
-  return body.toString('utf8');
-}
-
-/** Returns the number (from 1) and the offset of the first line that is not valid UTF-8. */
-export function firstBadLine(bytes: Buffer): { readonly line: number; readonly offset: number } {
-  let line = 1;
-  for (let offset = 0; ; line++) {
-    const lineFeed = bytes.indexOf('\n', offset);
-    if (lineFeed < 0 || !isUtf8(bytes.subarray(offset, lineFeed))) return { line, offset };
-    offset = lineFeed + 1;
-  }
+  return bytes;
 }

@@ -8,7 +8,7 @@ import { isIP } from 'node:net';
 import { basename } from 'node:path';
 import { checkServerIdentity, createSecureContext } from 'node:tls';
 import { ConclaveError, codeOf, messageOf } from '../support/errors.js';
-import { decodeText } from '../text/text-encoding.js';
+import { decodeLeniently } from '../text/text-encoding.js';
 
 const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
 const PEM_START = /-----BEGIN (TRUSTED )?CERTIFICATE-----/g;
@@ -187,8 +187,8 @@ export function assertPath(path: string): void {
 function readPem(path: string): Buffer {
   assertPath(path);
   try {
-    // Naming UTF-8 tolerates other bytes, which the comments around a PEM block may contain.
-    const text = decodeText(readFileSync(path), { encoding: 'utf-8', bytesMax: PEM_BYTES_MAX });
+    // The comments around a PEM block may be in any encoding.
+    const text = decodeLeniently(readFileSync(path), PEM_BYTES_MAX);
     // OpenSSL needs line feeds, and a bundle may join files with different line endings.
     return Buffer.from(text.replaceAll(/\r+\n?/g, '\n'));
   } catch (cause) {

@@ -5,9 +5,9 @@
 import type { Readable } from 'node:stream';
 
 /**
- * Emits one key and value. Both are stored as strings, so after `emit(word, 1)`, `reduce` receives
- * `'1'`. Any type other than a string or a number fails the attempt. With `combine = 'sum'`, a
- * value must be an integer, or a string that spells one.
+ * Emits one key and value. The key becomes a string, and the value stays a string or a number. Any
+ * other type fails the attempt. With `combine = 'sum'`, a value must be an integer, or a string
+ * that spells one.
  *
  * @example
  * export function map(file: string, contents: string, emit: Emit): void {
@@ -34,7 +34,7 @@ export type EmitBytes = (start: number, end: number, count?: number) => void;
  * as `place`.
  *
  * @example
- * export function reduce(key: string, values: readonly string[], { count }: Counting): string {
+ * export function reduce(key: string, values: readonly unknown[], { count }: Counting): string {
  *   if (values.length > 1) count('repeated keys');
  *   return values.join();
  * }
@@ -141,17 +141,17 @@ export type ReduceResult =
   | AsyncIterable<string | number>;
 
 /**
- * An app's `reduce`, which returns the output value for a key. `values` are strings even if `map`
- * emitted numbers. They are ordered by input file and position, and must all fit into memory.
+ * An app's `reduce`, which returns the output value for a key. `values` are the strings and numbers
+ * that `map` emitted. They are ordered by input file and position, and must all fit into memory.
  * Use `ReduceFunction<ReduceResult>` to write no line or several lines for a key.
  *
  * @example
  * export const reduce: ReduceFunction = (key, values) =>
- *   String(values.reduce((sum, value) => sum + Number(value), 0));
+ *   String(values.reduce<number>((sum, value) => sum + Number(value), 0));
  */
 export type ReduceFunction<Result extends ReduceResult = string> = (
   key: string,
-  values: readonly string[],
+  values: readonly (string | number)[],
   counting: Counting,
 ) => Result | Promise<Result>;
 
@@ -168,7 +168,7 @@ export type ReduceFunction<Result extends ReduceResult = string> = (
  */
 export type ReduceIteratorFunction = (
   key: string,
-  values: IterableIterator<string>,
+  values: IterableIterator<string | number>,
   counting: Counting,
 ) => ReduceResult | Promise<ReduceResult>;
 
@@ -179,7 +179,7 @@ export type ReduceIteratorFunction = (
  * @example
  * export const combine: Combine = 'sum';
  */
-export type Combine = 'sum' | ReduceFunction;
+export type Combine = 'sum' | ReduceFunction<string | number>;
 
 export const BUILTIN_APPS: readonly string[] = ['wc', 'indexer', 'grep', 'sort'];
 
@@ -223,13 +223,15 @@ export interface App {
   readonly exportWarnings?: readonly string[];
 }
 
-/** Returns how the job stores values between map and reduce: as text, or as integer counts. */
-export function valueKind(app: App, isCombining: boolean): 'text' | 'counts' {
-  if (app.valueOfFile !== undefined) return 'text';
+/** How a job stores values between map and reduce: as strings and numbers, or as integer counts. */
+export type ValueKind = 'values' | 'counts';
+
+export function valueKind(app: App, isCombining: boolean): ValueKind {
+  if (app.valueOfFile !== undefined) return 'values';
   if (app.combine === 'sum' && isCombining) return 'counts';
   return app.mapBytes !== undefined && (app.combine === undefined || !isCombining)
     ? 'counts'
-    : 'text';
+    : 'values';
 }
 
 /** The properties of an app that the planner needs. */

@@ -51,7 +51,7 @@ export interface MapReduceOptions {
    * loss of any one. Default false.
    */
   readonly replicatedCoordinator?: boolean | undefined;
-  /** Encoding of files without a byte order mark, as a `TextDecoder` name; default UTF-8. */
+  /** Encoding of files without a byte order mark, as a WHATWG name; default UTF-8. */
   readonly encoding?: string | undefined;
   /** The JavaScript regular expression (flag `u`) that `grep` searches for. */
   readonly pattern?: string | undefined;

@@ -1,6 +1,6 @@
 /** Interprets the results of `reduce` and `combine`. */
 import { BadOutputError } from './attempt-errors.js';
-import { describeType, quoted, textOrUndefined } from './output-line.js';
+import { describeType, quoted, requireUnicode, textOrUndefined } from './output-line.js';
 
 /** Returns the items of an awaited result of `reduce`, one for each output line. */
 export function itemsOf(key: string, result: unknown): Iterable<unknown> {
@@ -31,9 +31,9 @@ export function textOfItem(key: string, item: unknown): string {
 }
 
 /** Returns the single value of an awaited result of `combine`. */
-export function textOfCombined(key: string, result: unknown): string {
-  const text = textOrUndefined(result);
-  if (text !== undefined) return text;
+export function combinedValue(key: string, result: unknown): string | number {
+  if (typeof result === 'number') return result;
+  if (typeof result === 'string') return requireUnicode(result, 'value', key);
   throw new BadOutputError(
     `combine returned, for the key ${quoted(key)}, a value that is ${describeType(result)}; it ` +
       "sees only some of a key's values, so it must return one string or number",

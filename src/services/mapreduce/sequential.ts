@@ -7,26 +7,25 @@ import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import type { AppOptions, AppReference } from '../../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import type { Counting } from './app.js';
+import type { Counting, Emit } from './app.js';
 import { loadApp } from './app-loader.js';
-
-type EmitText = (key: string, value: string) => void;
+import type { Value } from './sort/record-stream.js';
 
 /** The reference compares only output, so it ignores counters. */
 const COUNTING: Counting = { count: () => {} };
 
 /** An app in its simplest form. `map` can emit or return its pairs, and may be asynchronous. */
 export interface SequentialApp {
-  map?(file: string, contents: string, emit: EmitText, counting: Counting): unknown;
-  mapStream?(file: string, stream: Readable, emit: EmitText, counting: Counting): unknown;
+  map?(file: string, contents: string, emit: Emit, counting: Counting): unknown;
+  mapStream?(file: string, stream: Readable, emit: Emit, counting: Counting): unknown;
   mapBytes?(
     file: string,
     bytes: Uint8Array,
     emit: (start: number, end: number, count?: number) => void,
     counting: Counting,
   ): unknown;
-  reduce?(key: string, values: string[], counting: Counting): unknown;
-  reduceIterator?(key: string, values: Iterable<string>, counting: Counting): unknown;
+  reduce?(key: string, values: Value[], counting: Counting): unknown;
+  reduceIterator?(key: string, values: Iterable<Value>, counting: Counting): unknown;
   /** The output has only the key, once per value (`sort`). */
   readonly keysOnly?: boolean;
 }
@@ -42,18 +41,18 @@ export async function runSequentially(
   app: SequentialApp,
   files: readonly SequentialFile[],
 ): Promise<string[]> {
-  const groups = new Map<string, string[]>();
-  const emit = (key: string, value: string): void => {
+  const groups = new Map<string, Value[]>();
+  const emit: Emit = (key, value) => {
     const values = groups.get(String(key));
-    if (values === undefined) groups.set(String(key), [String(value)]);
-    else values.push(String(value));
+    if (values === undefined) groups.set(String(key), [value]);
+    else values.push(value);
   };
   for (const { file, path } of files) await mapOne(app, file, readFileSync(path), emit);
   const keys = [...groups.keys()].map((key) => ({ key, bytes: Buffer.from(key) }));
   keys.sort((a, b) => Buffer.compare(a.bytes, b.bytes));
   const lines: string[] = [];
   for (const { key } of keys) {
-    const values = groups.get(key) as string[];
+    const values = groups.get(key) as Value[];
     if (app.keysOnly === true) for (const _ of values) lines.push(key);
     else {
       const result = await (app.reduce === undefined
@@ -71,24 +70,19 @@ function lineOf(key: string, value: unknown): string {
   throw new TypeError(`reduce returned ${String(value)} for the key ${JSON.stringify(key)}`);
 }
 
-async function mapOne(
-  app: SequentialApp,
-  file: string,
-  bytes: Buffer,
-  emit: EmitText,
-): Promise<void> {
+async function mapOne(app: SequentialApp, file: string, bytes: Buffer, emit: Emit): Promise<void> {
   const contents = bytes.toString('utf8');
   const utf8 = Buffer.from(contents);
   if (app.mapBytes !== undefined) {
     const emitBytes = (start: number, end: number, count = 1) =>
-      emit(utf8.toString('utf8', start, end), String(count));
+      emit(utf8.toString('utf8', start, end), count);
     await app.mapBytes(file, utf8, emitBytes, COUNTING);
     return;
   }
   const pairs = await (app.map === undefined
     ? app.mapStream?.(file, Readable.from(utf8), emit, COUNTING)
     : app.map(file, contents, emit, COUNTING));
-  for await (const [key, value] of (pairs ?? []) as [string, string][]) emit(key, value);
+  for await (const [key, value] of (pairs ?? []) as [Value, Value][]) emit(key, value);
 }
 
 /** Returns a simple, independent version of a built-in app, or loads a user module. */
@@ -116,7 +110,7 @@ const wc: SequentialApp = {
 const indexer: SequentialApp = {
   map: (file, contents) => (contents.match(WORD) ?? []).map((word) => [word, basename(file)]),
   reduce: (_word, names) => {
-    const files = [...new Set(names)].map((name) => Buffer.from(name)).sort(Buffer.compare);
+    const files = [...new Set(names)].map((name) => Buffer.from(`${name}`)).sort(Buffer.compare);
     return `${files.length} ${files.join(',')}`;
   },
 };

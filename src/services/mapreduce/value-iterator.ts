@@ -3,22 +3,23 @@
  * its first pass, which would give a wrong result without an error. This iterator throws instead.
  */
 import { quoted } from './output-line.js';
+import type { Value } from './sort/record-stream.js';
 
-export class ValueIterator implements IterableIterator<string> {
+export class ValueIterator implements IterableIterator<Value> {
   readonly #key: string;
-  readonly #read: () => string | undefined;
+  readonly #read: () => Value | undefined;
   /** `ended`: the app has seen the end of the values, or has left its loop. */
   #state: 'open' | 'ended' | 'closed' = 'open';
   #hasLoop = false;
   #readFailure: { readonly error: unknown } | undefined;
 
   /** `read` returns the next value, or undefined after the last one. */
-  constructor(key: string, read: () => string | undefined) {
+  constructor(key: string, read: () => Value | undefined) {
     this.#key = key;
     this.#read = read;
   }
 
-  static of(key: string, values: readonly string[]): ValueIterator {
+  static of(key: string, values: readonly Value[]): ValueIterator {
     let at = 0;
     return new ValueIterator(key, () => values[at++]);
   }
@@ -37,10 +38,10 @@ export class ValueIterator implements IterableIterator<string> {
   }
 
   /** Starts the only loop. A nested loop would take values away from the outer one. */
-  [Symbol.iterator](): IterableIterator<string> {
+  [Symbol.iterator](): IterableIterator<Value> {
     if (this.#hasLoop || this.#state !== 'open') throw this.#misuse();
     this.#hasLoop = true;
-    const loop: IterableIterator<string> = {
+    const loop: IterableIterator<Value> = {
       next: () => this.next(),
       return: () => this.return(),
       [Symbol.iterator]: () => loop,
@@ -48,7 +49,7 @@ export class ValueIterator implements IterableIterator<string> {
     return loop;
   }
 
-  next(): IteratorResult<string> {
+  next(): IteratorResult<Value> {
     if (this.#state !== 'open') throw this.#misuse();
     try {
       if (this.#readFailure !== undefined) throw this.#readFailure.error;
@@ -60,7 +61,7 @@ export class ValueIterator implements IterableIterator<string> {
     }
   }
 
-  return(): IteratorResult<string> {
+  return(): IteratorResult<Value> {
     if (this.#state === 'open') this.#state = 'ended';
     return { done: true, value: undefined };
   }

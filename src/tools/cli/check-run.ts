@@ -1,7 +1,7 @@
 /** Runs `conclave check`: reads a history, checks it for linearizability and prints the verdict. */
 import { basename } from 'node:path';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
-import { requireEncoding } from '../../runtime/text/text-encoding.js';
+import { type Encoding, loadEncoding } from '../../runtime/text/text-encoding.js';
 import { describeOperation } from '../checker/describe.js';
 import { type Model, outcomeIn } from '../checker/model.js';
 import { historyPage } from '../checker/page/history-page.js';
@@ -26,7 +26,7 @@ import { formatCount, formatDuration, plural } from './quantities.js';
 
 const EXIT_CODES = { linearizable: 0, violation: 1, unknown: 3 } as const;
 
-export function runCheck({ operands, values, output }: CheckInvocation): ExitCode {
+export async function runCheck({ operands, values, output }: CheckInvocation): Promise<ExitCode> {
   const file = operands[0] as string;
   if (values.html !== undefined && isSameFile(values.html, file)) {
     throw usage(`--html would overwrite the history '${file}'; choose another file`);
@@ -38,7 +38,7 @@ export function runCheck({ operands, values, output }: CheckInvocation): ExitCod
   const started = performance.now();
   let history: readonly Operation[];
   try {
-    history = readHistory(file, model, values.encoding);
+    history = readHistory(file, model, await loadEncoding(values.encoding));
   } catch (error) {
     // Exit with 2, because 1 means that the history is not linearizable.
     output.fail(error);
@@ -68,9 +68,8 @@ export function runCheck({ operands, values, output }: CheckInvocation): ExitCod
   return EXIT_CODES[result.verdict];
 }
 
-function readHistory(file: string, model: Model<never>, encoding?: string): Operation[] {
-  const named = encoding === undefined ? undefined : requireEncoding(encoding);
-  const text = readInputText('history', file, named);
+function readHistory(file: string, model: Model<never>, encoding?: Encoding): Operation[] {
+  const text = readInputText('history', file, { encoding });
   try {
     return parseHistory(text, (operation) => model.refuse?.(operation));
   } catch (cause) {

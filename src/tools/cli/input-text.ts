@@ -1,8 +1,9 @@
 /** Reads the files that the user names on the command line. */
 import { fstatSync, readFileSync, statSync } from 'node:fs';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { NotTextError } from '../../runtime/text/invalid-text.js';
 import { withLineFeeds } from '../../runtime/text/line-endings.js';
-import { decodeText } from '../../runtime/text/text-encoding.js';
+import { decodeText, type Encoding } from '../../runtime/text/text-encoding.js';
 
 /** A larger file would exceed the maximum length of a JavaScript string. */
 const FILE_BYTES_MAX = 500_000_000;
@@ -12,17 +13,22 @@ const STANDARD_INPUT = 0;
 
 /**
  * Reads `file`, or throws an `INPUT` error. `what` names the file in that error, such as `history`.
- * `encoding` applies if the file has no byte order mark.
+ * A command that has `--encoding` passes `flags`, so that the error recommends that flag.
  */
-export function readInputText(what: string, file: string, encoding?: string): string {
+export function readInputText(
+  what: string,
+  file: string,
+  flags?: { readonly encoding: Encoding | undefined },
+): string {
   try {
     const source = file === '-' ? STANDARD_INPUT : file;
     const { size } = source === STANDARD_INPUT ? fstatSync(source) : statSync(source);
     if (size > FILE_BYTES_MAX) throw new RangeError(`it is larger than ${FILE_BYTES_MAX} bytes`);
-    return withLineFeeds(decodeText(readFileSync(source), { encoding, bytesMax: FILE_BYTES_MAX }));
+    return withLineFeeds(decodeText(readFileSync(source), { ...flags, bytesMax: FILE_BYTES_MAX }));
   } catch (cause) {
-    const message = `cannot read the ${what} '${file}': ${messageOf(cause)}`;
-    throw new ConclaveError('INPUT', message, { cause });
+    const needsUtf8 = cause instanceof NotTextError && flags === undefined;
+    const reason = needsUtf8 ? `${cause.problem}; save the file as UTF-8` : messageOf(cause);
+    throw new ConclaveError('INPUT', `cannot read the ${what} '${file}': ${reason}`, { cause });
   }
 }
 

@@ -79,9 +79,9 @@ test('the refusal names an imported file, in each language and encoding', async 
   const cases: [entry: string, imported: string, bytes: Buffer, problem: string][] = [
     ['a.mjs', 'a-part.mjs', utf16(source), 'is encoded as UTF-16LE'],
     ['b.ts', 'b-part.ts', utf16(source).swap16(), 'is encoded as UTF-16BE'],
-    ['c.mjs', 'c-part.ts', utf16(source).subarray(2), 'is not UTF-8; .* utf-16le without'],
+    ['c.mjs', 'c-part.ts', utf16(source).subarray(2), 'is not UTF-8; save it'],
     ['d.ts', 'd-part.json', utf16('{}'), 'is encoded as UTF-16LE'],
-    ['e.ts', 'e-part.cjs', Buffer.from('fffe00003b000000', 'hex'), 'is not UTF-8; it is UTF-32'],
+    ['e.ts', 'e-part.cjs', Buffer.from('0000feff0000003b', 'hex'), 'is not UTF-8; save it'],
   ];
   for (const [entry, imported, bytes, problem] of cases) {
     const folder = projectWith(t, { [entry]: `import './${imported}';`, [imported]: bytes });

@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import * as zlib from 'node:zlib';
 import { test } from 'tap';
 import { type Compression, detectCompression } from '../../../src/runtime/text/compression.js';
-import { decodeText } from '../../../src/runtime/text/text-encoding.js';
+import { decodeText, loadEncoding } from '../../../src/runtime/text/text-encoding.js';
 import { ZstdFrameSplitter } from '../../../src/runtime/text/zstd-frames.js';
 
 const { gzipSync } = zlib;
@@ -93,7 +93,7 @@ test('zstd: frames of every layout are found, wherever the chunks end', async (t
 });
 
 test('compressed files: naming an encoding never reads them as text', async (t) => {
-  const options = { bytesMax: 1000, encoding: 'windows-1252' };
+  const options = { bytesMax: 1000, encoding: await loadEncoding('windows-1252') };
   const heads = ['425a6839314159265359', 'fd377a585a00', '04224d18', '1f9d90', '504b0304'];
   for (const head of heads) t.throws(() => decodeText(hex(head), options), /decompress it/, head);
   t.equal(decodeText(gzipSync(gzipSync('nested')), options), 'nested');

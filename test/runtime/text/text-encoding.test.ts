@@ -1,8 +1,15 @@
 /** Text as editors, shells and spreadsheets save it. */
+import { Readable } from 'node:stream';
 import * as zlib from 'node:zlib';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { decodeText, requireEncoding } from '../../../src/runtime/text/text-encoding.js';
+import {
+  decodeLeniently,
+  decodeText,
+  type Encoding,
+  loadEncoding,
+  transcode,
+} from '../../../src/runtime/text/text-encoding.js';
 
 const { gzipSync } = zlib;
 /** Versions of Node.js before 22.15 have no zstd. */
@@ -26,7 +33,7 @@ const line = fc.array(fc.constantFrom('a', 'é', '語', '😀', ' ', '\r\n', '\n
   maxLength: 30,
 });
 
-test('text: it decodes the same from every encoding, also when compressed', (t) => {
+test('text: it decodes the same from every encoding, also when compressed', async (t) => {
   for (const [name, save] of Object.entries(SAVED)) {
     fc.assert(
       fc.property(line, fc.constantFrom(Buffer.from, ...PACKINGS), (parts, pack) => {
@@ -35,51 +42,67 @@ test('text: it decodes the same from every encoding, also when compressed', (t) 
       }),
       { seed: 1, numRuns: 50 },
     );
-    const named = decodeText(save('é'), { ...LIMITS, encoding: 'windows-1252' });
+    const named = decodeText(save('é'), {
+      ...LIMITS,
+      encoding: await loadEncoding('windows-1252'),
+    });
     t.equal(
       named,
       name === 'UTF-8' ? 'Ã©' : 'é',
       "a byte order mark overrides the caller's encoding",
     );
   }
-  t.end();
 });
 
-test('text: an undetectable encoding is refused unless the user names it', (t) => {
-  const refused: (readonly [Buffer, RegExp])[] = [
-    [Buffer.from('caf\xe9\n', 'latin1'), /^line 1 is not UTF-8:/],
-    [Buffer.from([0x61, 10, 0x83, 0x65]), /^line 2 is not UTF-8:/],
-    [utf16('one fish', 'le'), /utf-16le without a byte order mark/],
-    [utf16('one fish', 'be'), /utf-16be without a byte order mark/],
-    [utf16('Čapek\u3000píše\n', 'le'), /utf-16le without a byte order mark/],
-    [utf16('語\u3000語語\u3000語\n', 'le'), /UTF-16 without a byte order mark/],
-    [utf16('語\u3000語語', 'be'), /UTF-16 without a byte order mark/],
-    [Buffer.from([1, 0, 0, 0, 2, 3]), /binary, not text/],
-    [Buffer.from('ffd8ffe000104a464946', 'hex'), /binary/],
+test('text: invalid bytes and NUL characters are refused wherever they are', async (t) => {
+  const filler = Buffer.from('filler\n'.repeat(2000));
+  const late = (bytes: Buffer) => Buffer.concat([filler, bytes]);
+  const latin = Buffer.from('caf\xe9\n', 'latin1');
+  const refused: (readonly [Buffer, RegExp, encoding?: string])[] = [
+    [latin, /^line 1 is not UTF-8; .*--encoding.*iconv -c/],
+    [late(latin), /^line 2001 is not UTF-8/, 'utf-8'],
+    [Buffer.from('efbbbfe9', 'hex'), /^line 1 is not UTF-8/, 'windows-1252'],
+    [Buffer.from('fffe00d8', 'hex'), /^it is not utf-16le; .*--encoding.*iconv -c/],
+    [Buffer.from('fffe61', 'hex'), /^it is not utf-16le/],
+    [Buffer.from('8c', 'hex'), /^it is not shift_jis/, 'shift_jis'],
+    [utf16('one fish', 'be'), /^column 1 of line 1 is a NUL character; .*--encoding utf-16le/],
+    [late(utf16('one fish', 'le')), /^column 2 of line 2001 is a NUL/],
+    [late(utf16('one fish', 'le')), /is a NUL/, 'windows-1252'],
+    [Buffer.from('fffe000061000000', 'hex'), /is a NUL/],
     [Buffer.from('504b030414000600', 'hex'), /ZIP.*xlsx/],
     [Buffer.from('BZh91AY&SY'), /bunzip2/],
-    [Buffer.from('%PDF-1.7\n'), /PDF/],
-    [Buffer.from('fffe000061000000', 'hex'), /UTF-32/],
   ];
   if (zstdCompressSync === undefined) {
     refused.push([Buffer.from('28b52ffd0458', 'hex'), /22\.15.*zstd -d/]);
   }
-  for (const [file, message] of refused) {
-    t.throws(() => decodeText(file, LIMITS), { message });
-    t.throws(() => decodeText(gzipSync(file), LIMITS), { message }, 'packed');
+  for (const [file, message, name] of refused) {
+    const options = { ...LIMITS, encoding: await loadEncoding(name) };
+    t.throws(() => decodeText(file, options), { message });
+    t.throws(() => decodeText(gzipSync(file), options), { message }, 'packed');
   }
-  const named: readonly (readonly [string, number[], string])[] = [
-    ['latin1', [0x63, 0xe9, 0x80], 'cé€'],
-    ['shift_jis', [0x8c, 0xea], '語'],
-    ['gb18030', [0xd3, 0xef], '语'],
-    ['utf-16le', [0x61, 0], 'a'],
-    ['utf-8', [0x61, 0xe9], 'a\ufffd'],
+  t.equal(decodeLeniently(gzipSync(latin), 100), 'caf\ufffd\n');
+  t.equal(decodeLeniently(utf16('\ufeffa\0', 'be'), 100), 'a\0');
+});
+
+test('text: a named encoding follows the Encoding Standard, however the bytes arrive', async (t) => {
+  const named: readonly (readonly [string, hex: string, text: string])[] = [
+    ['latin1', '63e980', 'cé€'],
+    ['shift_jis', '8cea', '語'],
+    ['gb18030', 'd3ef9439fc36', '语😀'],
+    ['windows-949', '8c63b9e6b0a2c7cf', '똠방각하'],
+    ['big5-hkscs', 'a7da925d9def', '我哋嘅'],
+    ['iso-2022-jp', '1b2442386c1b284261', '語a'],
+    ['utf-16le', '61003dd800de', 'a😀'],
+    ['UTF8', '6100', 'a\0'],
   ];
-  for (const [name, bytes, text] of named) {
-    const encoding = requireEncoding(name);
-    t.equal(decodeText(Buffer.from(bytes), { ...LIMITS, encoding }), text, name);
+  for (const [name, hex, text] of named) {
+    const bytes = Buffer.from(hex, 'hex');
+    const encoding = (await loadEncoding(name)) as Encoding;
+    t.equal(decodeText(bytes, { ...LIMITS, encoding }), text, name);
+    const single = Readable.from(Array.from(bytes, (byte) => Buffer.of(byte)));
+    t.equal((await Readable.from(transcode(single, encoding)).toArray()).join(''), text, name);
   }
-  t.throws(() => decodeText(Buffer.from([0x80]), { ...LIMITS, encoding: 'shift_jis' }));
-  t.throws(() => requireEncoding('utf-9'), { code: 'USAGE', message: /TextDecoder/ });
-  t.end();
+  for (const name of ['utf-9', 'iso-2022-kr']) {
+    await t.rejects(loadEncoding(name), { code: 'USAGE', message: /Encoding Standard/ });
+  }
 });

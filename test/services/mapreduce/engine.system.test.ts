@@ -36,13 +36,6 @@ const AWKWARD: readonly (readonly [string, readonly (string | Uint8Array)[]])[] 
     ['naïve Ωμέγα слово 単語 ひらがな e\u0301clair ß ǅ ʰ\n', 'Ünïcödé𝒳𝒴 𐐀𐐁 𞤀\n'],
   ],
   ['signs beyond letters', ['١٢٣ Ⅷ ½ _ a_b a1b don’t co-op 🦜x🦜\n']],
-  [
-    'bytes that are not UTF-8',
-    [
-      Buffer.from([0x61, 0xff, 0x62, 0x20, 0xc3, 0x28, 0xe2, 0x82, 0x61, 0xf0, 0x9f, 0x92, 0x0a]),
-      Buffer.from([0xed, 0xa0, 0x80, 0x61, 0xc0, 0xaf, 0x62, 0xf5, 0x80, 0x63, 0xe2, 0x82]),
-    ],
-  ],
   ['a byte order mark and zero bytes', ['\ufeffword word\n', 'a\0b\0\0c ab\n']],
   ['keys in an order that UTF-16 has not', ['\u{1F600}z \uFF5Ez é z\n\u{10400} \uFF21 a\n']],
 ];
@@ -215,8 +208,8 @@ function randomApp(
   combine: 'none' | 'sum' | 'function',
 ): App & SequentialApp {
   const words = (text: string) => text.match(/\S+/g) ?? [];
-  const sum = (_key: string, values: readonly string[]) =>
-    String(values.reduce((total, value) => total + Number(value), 0));
+  const sum = (_key: string, values: readonly unknown[]) =>
+    String(values.reduce<number>((total, value) => total + Number(value), 0));
   const map = {
     text: (_f: string, text: string, emit: (key: string, value: string) => void) => {
       for (const word of words(text)) emit(word, String(word.length - 1));

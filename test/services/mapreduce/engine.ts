@@ -46,7 +46,7 @@ export function makeJob(directory: string, changes: Partial<JobSpec> = {}): JobS
   return {
     jobId: 'test',
     app: { type: 'builtin', name: 'wc' },
-    // As asked for by --encoding: what is not UTF-8 is read all the same.
+    // Naming UTF-8 allows NUL characters.
     options: { encoding: 'utf-8' },
     reduces: 3,
     partitioning: { type: 'hash' },

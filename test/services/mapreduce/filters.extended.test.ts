@@ -49,6 +49,28 @@ test('mapreduce: map, sort and reduce filters produce the same output as the job
   }
 });
 
+const ADDS = `
+export function map(file, text, emit) {
+  for (const value of [20, 22]) emit('total', value);
+  emit('id', '007');
+}
+export const reduce = (key, values) => JSON.stringify(values.reduce((a, b) => a + b));
+`;
+
+test('mapreduce: the filters keep numbers, and mark only those of a module', async (t) => {
+  const sums = `${ADDS}export const combine = 'sum';`;
+  const cwd = workshop(t, { 'adds.mjs': ADDS, 'sums.mjs': sums });
+  const filter = async (words: string, stdin: string) =>
+    (await conclave(['mapreduce', ...words.split(' ')], { cwd, stdin })).stdout;
+  const pairs = await filter('map ./adds.mjs', 'text');
+  t.equal(pairs, 'id\t007\ntotal\t\\#20\ntotal\t\\#22\n');
+  t.equal(await filter('reduce ./adds.mjs', pairs), 'id "007"\ntotal 42\n');
+  for (const words of ['reduce ./sums.mjs', 'reduce ./sums.mjs --no-combine']) {
+    t.equal(await filter(words, pairs), 'id 7\ntotal 42\n');
+  }
+  t.equal(await filter('map wc', 'a a'), 'a\t2\n');
+});
+
 test('mapreduce: a filter refuses unsuitable input, and says what it expects', async (t) => {
   const cwd = workshop(t, BOOKS);
   const cases: [string[], string, RegExp][] = [
@@ -141,7 +163,7 @@ export const reduce = () => (block('reduce-go'), 'done');
 test('mapreduce: under Hadoop a filter reports its status while the app is busy', async (t) => {
   const cwd = workshop(t, { 'blocks.mjs': BLOCKS });
   const env = { mapreduce_task_timeout: '1000' };
-  for (const [phase, stdout] of Object.entries({ map: 'key\t1\n', reduce: 'key done\n' })) {
+  for (const [phase, stdout] of Object.entries({ map: 'key\t\\#1\n', reduce: 'key done\n' })) {
     const onStderr = () => writeFileSync(join(cwd, `${phase}-go`), '');
     const words = ['mapreduce', phase, './blocks.mjs'];
     const ended = await conclave(words, { cwd, env, stdin: 'key\t1\n', onStderr });

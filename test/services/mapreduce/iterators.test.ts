@@ -1,6 +1,7 @@
 /** `reduceIterator` gets the same values as `reduce`, and cannot mistake them for none. */
 import { type Test, test } from 'tap';
 import type { App, ReduceIteratorFunction } from '../../../src/services/mapreduce/app.js';
+import type { Value } from '../../../src/services/mapreduce/sort/record-stream.js';
 import { ValueIterator } from '../../../src/services/mapreduce/value-iterator.js';
 import { runEngine, scratchDirectory, writeInputs } from './engine.js';
 
@@ -30,7 +31,7 @@ test('iterator: the values are those of reduce, with any combiner', async (t) =>
       await run(t, { ...combiner, reduce: (_key, values) => values.join() }),
     );
   }
-  const echo = (_key: string, values: Iterable<string>) => values;
+  const echo = (_key: string, values: Iterable<Value>) => values;
   t.same(await run(t, { reduceIterator: echo }), await run(t, { reduce: echo }));
 });
 
@@ -49,11 +50,11 @@ test('iterator: stopping early does not affect the next key', async (t) => {
 });
 
 test('iterator: a second pass throws', async (t) => {
-  const drain = (values: Iterator<string>) => {
+  const drain = (values: Iterator<Value>) => {
     while (values.next().done !== true);
   };
-  const spread = (values: Iterable<string>) => [...values];
-  const first = ([value]: Iterable<string>) => value;
+  const spread = (values: Iterable<Value>) => [...values];
+  const first = ([value]: Iterable<Value>) => value;
   for (const before of [drain, spread, first]) {
     for (const after of [drain, spread, first]) {
       const values = ValueIterator.of('k', ['1', '2']);
@@ -72,7 +73,7 @@ test('iterator: a second pass throws', async (t) => {
 });
 
 test('iterator: a use after its key throws', async (t) => {
-  let previous: Iterator<string> | undefined;
+  let previous: Iterator<Value> | undefined;
   const reduceIterator: ReduceIteratorFunction = (_key, values) => {
     previous?.next();
     previous = values;

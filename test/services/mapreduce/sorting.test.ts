@@ -110,7 +110,7 @@ test('sort: the output is in byte order, with any memory limit and line ending',
     const inputs = writeInputs(directory, [Buffer.from(text, 'latin1')]);
     const expected = Buffer.from(`${lines.sort().join('\n')}\n`, 'latin1');
     for (const memoryBytes of [16_384, 4 << 20]) {
-      const job = { memoryBytes, options: {} };
+      const job = { memoryBytes };
       const { bytes } = await runEngine({ app, inputs, directory, job });
       t.ok(bytes.equals(expected), `${shape}, in ${memoryBytes} bytes`);
     }

@@ -142,7 +142,10 @@ test('the filters run streams and iterators, and say what they cannot do', async
     filter('reduce', 'a\t1\nb\t1\nb\t1\n', { mapreduce_task_id: '1' }),
     filter('map', 'a', { mapreduce_map_input_start: '9' }),
   ]);
-  t.match(mapped, { stdout: 'a\t1\nb\t1\nb\t1\n', stderr: /ignore partition.*counted "lines" 2/s });
+  t.match(mapped, {
+    stdout: 'a\t\\#1\nb\t\\#1\nb\t\\#1\n',
+    stderr: /ignore partition.*counted "lines" 2/s,
+  });
   const stderr = /all values of a key in memory.*^reporter:counter:conclave,__proto__,2$/ms;
   t.match(reduced, { code: 0, stdout: 'a 1\nb 2\n', stderr });
   t.match(split, { stdout: '', stderr: /^error: .*needs whole files/ });

@@ -25,9 +25,8 @@ function run(t: Test, contents: string | Buffer, exports: Partial<App>, more = {
 }
 
 test('stream: chunks hold whole characters, and add up to the text that map gets', async (t) => {
-  const invalid = Buffer.from([0xf0, 0x9f, 0x98, 0x61, 0x80, 0x80, 0x80, 0x80, 0xe2]);
   const texts = ['', LINES, ...[0, 1, 2, 3].map((n) => 'a'.repeat(n) + '😀€é'.repeat(70_000))];
-  for (const contents of [...texts, Buffer.concat(Array(70_000).fill(invalid))]) {
+  for (const contents of texts) {
     let received = '';
     const mapStream: MapStreamFunction = async (_file, stream) => {
       await once(
@@ -35,8 +34,8 @@ test('stream: chunks hold whole characters, and add up to the text that map gets
         'end',
       );
     };
-    await run(t, contents, { mapStream }, typeof contents === 'string' ? {} : { job: {} });
-    t.ok(received === String(contents));
+    await run(t, contents, { mapStream });
+    t.ok(received === contents);
   }
 });
 
@@ -107,8 +106,8 @@ test('stream: a combiner gets the values of a large key in batches, in order', a
     for (let n = 0; n < 200_001; n++) emit('k', n);
     emit('kk', 7);
   };
-  const combine = (_key: string, values: readonly string[]) => `${values[0]}+${values.length}`;
-  const reduce = (_key: string, values: readonly string[]) => values.join();
+  const combine = (_key: string, values: readonly unknown[]) => `${values[0]}+${values.length}`;
+  const reduce = (_key: string, values: readonly unknown[]) => values.join();
   const { lines } = await run(t, '', { mapStream, combine, reduce }, { job: { reduces: 1 } });
   t.same(lines, ['k 0+100000,100000+100000,200000+1', 'kk 7+1']);
 });

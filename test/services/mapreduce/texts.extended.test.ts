@@ -71,18 +71,17 @@ test('texts: legacy encodings are sorted as they are, read as named, or refused'
   t.same(await run({ app: 'sort', combine: false }, latin), sorted);
   const named = { app: 'wc', encoding: 'latin1' };
   t.equal((await run(named, latin)).toString(), 'cafè 1\ncafé 1\nthé 1\n');
-  const forced = await run({ app: 'wc', encoding: 'utf-8' }, latin);
-  t.equal(forced.toString(), 'caf 2\nth 1\n');
   const late = Buffer.concat([Buffer.from('plain\n'.repeat(20_000)), latin]);
   const bad = {
     code: 'JOB_FAILED',
     message: /in-\d+-0\) failed: the line at byte 120000 is not UTF-8/,
   };
   await t.rejects(run({ app: 'wc' }, late), bad);
+  await t.rejects(run({ app: 'wc', encoding: 'utf-8' }, late), bad);
   await t.rejects(run({ app: 'indexer' }, late), bad);
   await t.rejects(run({ app: 'sort', format: 'jsonl' }, late), bad);
   const png = Buffer.from('89504e470d0a1a0a0000000d', 'hex');
-  const binary = { code: 'INPUT', message: /in-\d+-1: it is binary.*--encoding/ };
+  const binary = { code: 'INPUT', message: /in-\d+-1: byte 8 is a NUL.*--encoding/ };
   await t.rejects(run({ app: 'wc' }, 'a', png), binary);
   const cut = gzipSync(TEXT).subarray(0, -9);
   await t.rejects(run({ app: 'wc' }, cut), { code: 'INPUT', message: /in-\d+-0: unexpected end/ });

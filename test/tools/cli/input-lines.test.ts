@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { test } from 'tap';
+import { loadEncoding } from '../../../src/runtime/text/text-encoding.js';
 import type { TraceEvent, TraceHeader } from '../../../src/runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { parseHistory } from '../../../src/tools/checker/public.js';
@@ -81,12 +82,14 @@ for (const [kind, { write, read }] of Object.entries(KINDS)) {
   });
 }
 
-test('input: invalid UTF-8 is rejected with its line, not replaced', (t) => {
+test('input: invalid UTF-8 is rejected with its line, not replaced', async (t) => {
   const file = join(t.testdir(), 'file');
   const line = (byte: number) => Buffer.from([0x22, byte, 0x22, 0x0a]);
   writeFileSync(file, Buffer.concat([line(0x61), line(0xc3), line(0xc4)]));
-  t.throws(() => readInputText('history', file), { code: 'INPUT', message: /line 2 is not UTF-8/ });
-  t.end();
+  const flags = { encoding: await loadEncoding('utf-8') };
+  const message = /file': line 2 is not UTF-8; .*--encoding.*iconv -c/;
+  t.throws(() => readInputText('history', file, flags), { code: 'INPUT', message });
+  t.throws(() => readInputText('trace', file), /line 2 is not UTF-8; save the file as UTF-8$/);
 });
 
 test('input: a password is the first line of its file, whatever the file was saved as', (t) => {

@@ -19,6 +19,6 @@ export function makeGrep(pattern: string) {
         start = end + 1;
       }
     },
-    reduce: (_place: string, lines: readonly string[]): string => lines[0] ?? '',
+    reduce: (_place: string, lines: readonly unknown[]): string => String(lines[0] ?? ''),
   };
 }

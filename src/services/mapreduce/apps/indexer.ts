@@ -19,9 +19,12 @@ export function nameOf(file: string, shared: ReadonlySet<string>): string {
   return shared.has(base) ? file : base;
 }
 
-export function reduce(_word: string, names: readonly string[]): string {
+export function reduce(_word: string, names: readonly unknown[]): string {
   // Try the native sort first: it is far faster, and a word can occur in thousands of files.
-  const files = [...names].sort().filter((name, at, all) => at === 0 || name !== all[at - 1]);
+  const files = names
+    .map(String)
+    .sort()
+    .filter((name, at, all) => at === 0 || name !== all[at - 1]);
   const list = files.join(',');
   return `${files.length} ${SURROGATE.test(list) ? files.sort(compareStrings).join(',') : list}`;
 }

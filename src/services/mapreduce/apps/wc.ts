@@ -15,7 +15,7 @@ export function mapBytes(_file: string, bytes: Uint8Array, emit: EmitBytes): und
   forEachWord(bytes, emit);
 }
 
-export function reduce(_word: string, counts: readonly string[]): string {
+export function reduce(_word: string, counts: readonly unknown[]): string {
   let total = 0;
   for (const count of counts) total += Number(count);
   return String(total);

@@ -12,7 +12,7 @@ import type {
   Split,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { codeOf, messageOf } from '../../../runtime/support/errors.js';
-import { firstBadLine } from '../../../runtime/text/text-encoding.js';
+import { firstBadLine, NotTextError, refuseNul } from '../../../runtime/text/invalid-text.js';
 import type {
   App,
   AsyncPairs,
@@ -82,8 +82,12 @@ export async function runMapAttempt(
   for (const split of attempt.task.splits) {
     progress.beginInput(split.input);
     output.beginFile(split.file);
-    if (app.mapStream !== undefined) await runner.runStream(split, app.mapStream);
-    else await (app.granularity === 'files' ? runner.runWhole(split) : runner.runLines(split));
+    try {
+      if (app.mapStream !== undefined) await runner.runStream(split, app.mapStream);
+      else await (app.granularity === 'files' ? runner.runWhole(split) : runner.runLines(split));
+    } catch (cause) {
+      throw cause instanceof NotTextError ? new BadInputError(cause.message, { cause }) : cause;
+    }
   }
   progress.endInput();
   const { skipped, droppedPairs } = skipper;
@@ -126,7 +130,7 @@ class MapRunner {
   async runStream(split: Split, mapStream: MapStreamFunction): Promise<void> {
     const { progress } = this.#context;
     const onChunk = (bytes: Buffer, offset: number): Buffer => {
-      progress.addBytes(bytes.length);
+      this.#onRead(bytes, offset);
       return this.#asText(bytes, offset);
     };
     await this.#callApp(({ emit, count }) =>
@@ -142,7 +146,7 @@ class MapRunner {
     const { progress } = this.#context;
     if (split.end > constants.MAX_LENGTH) throw new BadInputError(FILE_TOO_LARGE_MESSAGE);
     const bytes = readWhole(split);
-    progress.addBytes(bytes.length);
+    this.#onRead(bytes, split.start);
     await this.#callMap(split, bytes, { offset: split.start, line: 1 });
     progress.addRecords(1);
   }
@@ -153,7 +157,7 @@ class MapRunner {
     try {
       let line = 1;
       for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) {
-        progress.addBytes(chunk.bytes.length);
+        this.#onRead(chunk.bytes, chunk.offset);
         const lines = lineCount(chunk.bytes);
         const place = {
           offset: chunk.offset,
@@ -212,10 +216,8 @@ class MapRunner {
     const { app } = this.#context;
     const textPlace = { file: split.file, offset: place.offset };
     this.#place = textPlace;
-    if (this.#isBuiltin && bytes.length > SHORT_TEXT_BYTES) {
-      // Valid UTF-8 for `mapBytes` is never converted to one string, so it needs no heap.
-      if (app.mapBytes === undefined || !isUtf8(bytes)) requireHeapFor(bytes, textPlace);
-    }
+    // The input of `mapBytes` is never converted to one string, so it needs no heap.
+    if (this.#isBuiltin && app.mapBytes === undefined) requireHeapFor(bytes, textPlace);
     await this.#callApp(({ emit, emitBytes, count }) => {
       if (app.mapBytes !== undefined) {
         this.#chunk = new ByteBlock(this.#asText(bytes, place.offset));
@@ -284,20 +286,24 @@ class MapRunner {
   }
 
   /**
-   * Validates UTF-8. By default invalid bytes fail the job, because replacing them with U+FFFD
-   * could merge different words. Invalid bytes are replaced only if the user has given an encoding.
-   * `sort` with text output only moves lines, so it leaves invalid bytes unchanged.
+   * Reports progress and refuses NUL characters. This check belongs to no record, because skipping
+   * the bad records of a file in UTF-16 would lose all of its lines.
+   */
+  #onRead(bytes: Buffer, offset: number): void {
+    const { job, progress } = this.#context;
+    progress.addBytes(bytes.length);
+    refuseNul(bytes, job.options['encoding'], (index) => `byte ${offset + index}`);
+  }
+
+  /**
+   * Validates UTF-8. Replacing invalid bytes with U+FFFD could merge different words, so they fail
+   * the job. `sort` with text output only moves lines, so it leaves invalid bytes unchanged.
    */
   #asText(bytes: Buffer, offset: number): Buffer {
-    if (isUtf8(bytes)) return bytes;
     const { app, job } = this.#context;
-    if (job.options['encoding'] !== undefined) return Buffer.from(bytes.toString('utf8'));
-    if (app.output === 'keys' && job.format !== 'jsonl') return bytes;
-    throw new BadInputError(
-      `the line at byte ${offset + firstBadLine(bytes).offset} is not UTF-8; give the file's ` +
-        'encoding, such as --encoding windows-1252, or use --encoding utf-8 to replace invalid ' +
-        'bytes with U+FFFD',
-    );
+    if ((app.output === 'keys' && job.format !== 'jsonl') || isUtf8(bytes)) return bytes;
+    const start = offset + firstBadLine(bytes).offset;
+    throw new NotTextError('invalid', `the line at byte ${start} is not UTF-8`);
   }
 
   #emit(key: unknown, value: unknown): void {
@@ -364,7 +370,8 @@ function emitPair(pair: unknown, emit: Emit): void {
 
 /** These errors fail a job at once. As plain errors they count against the current record. */
 function asSkippable(error: unknown): never {
-  const isFatal = [BadInputError, BadOutputError, TooLargeError].some((it) => error instanceof it);
+  const fatal = [BadInputError, NotTextError, BadOutputError, TooLargeError];
+  const isFatal = fatal.some((it) => error instanceof it);
   throw isFatal ? new Error(messageOf(error), { cause: error }) : error;
 }
 

@@ -10,7 +10,13 @@ import { copy, textOf } from '../sort/byte-block.js';
 import { Groups } from '../sort/groups.js';
 import { releaseMapBuffers } from '../sort/map-output.js';
 import { mergeSections } from '../sort/merge-sections.js';
-import { type RecordStream, readCount, repeatsKey, writeText } from '../sort/record-stream.js';
+import {
+  type RecordStream,
+  readCount,
+  repeatsKey,
+  type Value,
+  writeText,
+} from '../sort/record-stream.js';
 import { SectionFile } from '../sort/run-writer.js';
 import { ValueIterator } from '../value-iterator.js';
 import type { AttemptContext, AttemptResult } from './map-attempt.js';
@@ -69,10 +75,10 @@ async function reduceAll(
     progress.addPair();
   };
   // With `combine = 'sum'`, combine once more, so that `reduce` receives only the total.
-  const readAll = () => (isSumming ? [String(groups.sum())] : groups.values(onMany));
-  const readNext = (): string | undefined => {
+  const readAll = () => (isSumming ? [groups.sum()] : groups.values(onMany));
+  const readNext = (): Value | undefined => {
     progress.addStep();
-    return groups.nextValue() ? groups.valueText : undefined;
+    return groups.nextValue() ? groups.value : undefined;
   };
   while (groups.next()) {
     const key = groups.keyText;

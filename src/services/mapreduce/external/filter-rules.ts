@@ -59,7 +59,7 @@ function indexerRules(): FilterRules {
       if (values.indexOf(UNNAMED) !== values.lastIndexOf(UNNAMED)) {
         refuse(`several maps had no file name: ${NAME_EACH_FILE}`);
       }
-      return { key, values: values.map(nameOf) };
+      return { key, values: values.map(String).map(nameOf) };
     },
   };
 }

@@ -14,14 +14,14 @@ import type {
 } from '../../../../machines/mapreduce/job-spec.js';
 import { removeTree } from '../../../runtime/storage/files/held-files.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
-import { requireEncoding } from '../../../runtime/text/text-encoding.js';
+import { loadEncoding } from '../../../runtime/text/text-encoding.js';
 import { type App, traitsOf, valueKind } from '../app.js';
 import { findApp } from '../app-loader.js';
 import { makeProgressBuffer, ProgressWriter } from '../attempt/attempt-progress.js';
 import { BackgroundWork } from '../attempt/background-work.js';
 import { type AttemptContext, runMapAttempt } from '../attempt/map-attempt.js';
 import { openReduceCounters } from '../attempt/named-counters.js';
-import { failureOf } from '../attempt-errors.js';
+import { BadInputError, failureOf } from '../attempt-errors.js';
 import { keepCrAndWarn } from '../input/carriage-returns.js';
 import { textsOf } from '../input/input-texts.js';
 import { requireWholeTexts } from '../input/text-limit.js';
@@ -30,6 +30,7 @@ import { integerOrUndefined, quoted, requireText, requireUnicode } from '../outp
 import { isAsyncIterable, itemsOf, textOfItem } from '../reduce-result.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
+import type { Value } from '../sort/record-stream.js';
 import { withUserLine } from '../user-line.js';
 import { ValueIterator } from '../value-iterator.js';
 import { loadFilterApp } from './filter-app.js';
@@ -74,7 +75,8 @@ export async function filterMap(options: FilterOptions): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'conclave-map-'));
   try {
     const input = { file, path: '/dev/stdin', sizeBytes: 0, isStream: true } as const;
-    const { encoding, signal } = options;
+    const { signal } = options;
+    const encoding = await loadEncoding(options.encoding);
     const traits = traitsOf(app);
     const keepsCr = app.granularity === 'files' ? keepCrAndWarn(traits, options.warn) : undefined;
     const [text] = await textsOf([input], { directory, encoding, signal, keepsCr });
@@ -118,7 +120,7 @@ export async function filterReduce(
       continue;
     }
     await callApp(app, async () => {
-      const all = isSumming ? [String(sumOf(values))] : values;
+      const all = isSumming ? [sumOf(values)] : withCounts(app, values);
       const iterator = ValueIterator.of(key, all);
       const result = await (app.reduceIterator === undefined
         ? app.reduce?.(key, all, counting)
@@ -148,13 +150,14 @@ function foreignLineHandler(job: JobSpec, { warn }: FilterOptions): (line: strin
 }
 
 async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'scratch' | 'path'>> {
-  const { pattern, encoding, warn } = options;
+  const { pattern, warn } = options;
+  const encoding = await loadEncoding(options.encoding);
   const buffer = makeProgressBuffer();
   reportStatusToHadoop(buffer, warn);
   const progress = new ProgressWriter(buffer);
   const appOptions: AppOptions = {
     ...(pattern !== undefined && { pattern }),
-    ...(encoding !== undefined && { encoding: requireEncoding(encoding) }),
+    ...(encoding !== undefined && { encoding: encoding.name }),
   };
   const reference = findApp(options.app, appOptions);
   const app = await loadFilterApp(reference, appOptions, warn);
@@ -205,7 +208,10 @@ async function mapAndWrite(
   const isModule = job.app.type === 'module';
   if (isModule) await backgroundWork.begin();
   const { files, named } = await callApp(app, async () => {
-    const result = await runMapAttempt(attempt, context);
+    const result = await runMapAttempt(attempt, context).catch((cause: unknown) => {
+      if (!(cause instanceof BadInputError)) throw cause;
+      throw new ConclaveError('INPUT', `cannot read ${file}: ${cause.message}`, { cause });
+    });
     if (isModule) await backgroundWork.ended(STALLED_MS);
     return result;
   });
@@ -214,10 +220,12 @@ async function mapAndWrite(
   const pairs = new Groups(stream, valueKind(app, job.combine));
   const text = new TextWriter(write);
   const { encodeKey, listsPath } = rulesOf(app);
+  // The reduce filter of a built-in app knows the type of its values, so numbers need no mark.
+  const currentValue = (): Value => (isModule ? pairs.value : String(pairs.value));
   while (pairs.next()) {
     const key = encodeKey?.(pairs.keyText) ?? pairs.keyText;
     if (listsPath) await text.add(lineOfPair(key, file));
-    else while (pairs.nextValue()) await text.add(lineOfPair(key, pairs.valueText));
+    else while (pairs.nextValue()) await text.add(lineOfPair(key, currentValue()));
   }
   await text.end();
   reportCounters(named, warn);
@@ -231,13 +239,18 @@ function lineOf({ format }: JobSpec, key: string, value?: string): string {
   return value === undefined ? `${key}\n` : `${key} ${requireText(value, 'value', key)}\n`;
 }
 
-function sumOf(values: readonly string[]): number {
+/** The values of `'sum'` are numbers even if the combiner is turned off. */
+function withCounts({ combine }: App, values: readonly Value[]): readonly Value[] {
+  return combine === 'sum' ? values.map((it) => integerOrUndefined(it) ?? it) : values;
+}
+
+function sumOf(values: readonly Value[]): number {
   let sum = 0;
   for (const value of values) {
     sum += integerOrUndefined(value) ?? Number.NaN;
     if (Number.isSafeInteger(sum)) continue;
-    const wrong = Math.abs(sum) > Number.MAX_SAFE_INTEGER ? String(sum) : value;
-    const message = `a count must be an integer, not ${quoted(wrong)}; ${USE_MAP_OUTPUT}`;
+    const wrong = Math.abs(sum) > Number.MAX_SAFE_INTEGER ? sum : value;
+    const message = `a count must be an integer, not ${quoted(String(wrong))}; ${USE_MAP_OUTPUT}`;
     throw new ConclaveError('INPUT', message);
   }
   return sum;

@@ -1,18 +1,34 @@
 /**
  * The `key TAB value` lines that the map filter writes and the reduce filter reads. Hadoop
  * Streaming, Spark or `sort` sorts them in between. Tabs, line feeds, carriage returns and
- * backslashes are escaped as `\t`, `\n`, `\r` and `\\`.
+ * backslashes are escaped as `\t`, `\n`, `\r` and `\\`. A value that starts with the escape `\#`
+ * is a number, and any other value is text.
  */
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import { quoted } from '../output-line.js';
 import { compareStrings } from '../sort/key-order.js';
+import type { Value } from '../sort/record-stream.js';
 
 const SPECIAL = /[\t\n\r\\]/;
 const ESCAPES: Readonly<Record<string, string>> = { '\t': 't', '\n': 'n', '\r': 'r', '\\': '\\' };
 const ESCAPED = /\\([tnr\\])/g;
 const UNESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', '\\': '\\' };
+const NUMBER_MARK = '\\#';
+const MARKED_NUMBER = /^\\#(-?\d+(\.\d+)?(e[+-]?\d+)?|-?Infinity|NaN)$/;
 
-export function lineOfPair(key: string, value: string): string {
-  return `${escaped(key)}\t${escaped(value)}\n`;
+export function lineOfPair(key: string, value: Value): string {
+  if (typeof value === 'string') return `${escaped(key)}\t${escaped(value)}\n`;
+  return `${escaped(key)}\t${NUMBER_MARK}${Object.is(value, -0) ? '-0' : value}\n`;
+}
+
+function parseValue(field: string): Value {
+  if (!field.startsWith(NUMBER_MARK)) return unescaped(field);
+  if (MARKED_NUMBER.test(field)) return Number(field.slice(NUMBER_MARK.length));
+  throw new ConclaveError(
+    'INPUT',
+    `the value ${quoted(field)} starts with ${NUMBER_MARK}, but is not a number; in text, write ` +
+      'each backslash twice',
+  );
 }
 
 function escaped(text: string): string {
@@ -59,7 +75,7 @@ function withoutReturn(line: string): string {
 /** All values of a key, in the order of their lines. */
 export interface KeyValues {
   readonly key: string;
-  readonly values: readonly string[];
+  readonly values: readonly Value[];
 }
 
 /**
@@ -73,12 +89,12 @@ export async function* groupsOf(
 ): AsyncGenerator<KeyValues> {
   let orders = ORDERS;
   let last: string | undefined;
-  let values: string[] = [];
+  let values: Value[] = [];
   for await (const line of lines) {
     const tab = line.indexOf('\t');
     if (tab < 0 || line.includes('\t', tab + 1)) onForeignLine?.(line);
     const key = tab < 0 ? line : line.slice(0, tab);
-    const value = tab < 0 ? '' : unescaped(line.slice(tab + 1));
+    const value = tab < 0 ? '' : parseValue(line.slice(tab + 1));
     if (key !== last) {
       if (last !== undefined) {
         orders = requireOrder(orders, last, key);

@@ -18,15 +18,10 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { readFully } from '../../../runtime/storage/files/full-transfers.js';
 import { ConclaveError, isDiskFull, messageOf } from '../../../runtime/support/errors.js';
+import { COMPRESSION_LAYERS_MAX } from '../../../runtime/text/archives.js';
 import { detectCompression } from '../../../runtime/text/compression.js';
-import {
-  COMPRESSION_LAYERS_MAX,
-  CompressedError,
-  detectEncoding,
-  HEAD_BYTES,
-  NotTextError,
-} from '../../../runtime/text/detect-encoding.js';
-import { decoderOf } from '../../../runtime/text/text-encoding.js';
+import { refuseNul } from '../../../runtime/text/invalid-text.js';
+import { type Encoding, encodingOf, transcode } from '../../../runtime/text/text-encoding.js';
 import { BadInputError } from '../attempt-errors.js';
 import { convertCrLineEndings, hasCrLineEndings } from './carriage-returns.js';
 import { inputChanged, requireUnchanged, takeFingerprint } from './input-fingerprint.js';
@@ -37,20 +32,23 @@ import type { InputFile } from './inputs.js';
  */
 const STANDARD_INPUT = /^\/(dev\/stdin|dev\/fd\/0|proc\/self\/fd\/0)$/;
 const READ_BYTES = 1 << 16;
+/** The number of leading bytes that are read to find a file's format and line endings. */
+const HEAD_BYTES = 8192;
+const UTF8_MARK_BYTES = 3;
 
 export interface TextOptions {
   /** The directory for converted copies. The caller removes it. */
   readonly directory: string;
-  /** The canonical encoding of files without a byte order mark. It disables binary detection. */
-  readonly encoding?: string | undefined;
+  /** The encoding of files without a byte order mark. */
+  readonly encoding?: Encoding | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Decides whether a file with CR line endings stays unchanged; default: it is converted. */
   readonly keepsCr?: ((file: string) => boolean) | undefined;
 }
 
 /**
- * Returns the inputs as UTF-8 files. Rejects with `INPUT` if one is not text. For a UTF-8 file only
- * the start is checked here, and the map task validates the rest.
+ * Returns the inputs as UTF-8 files. Rejects with `INPUT` if one is not text. The map tasks
+ * validate UTF-8, and search the rest of a file that is read in place for NUL characters.
  */
 export async function textsOf(
   inputs: readonly InputFile[],
@@ -78,12 +76,8 @@ export async function textsOf(
 
 function asInputError({ file }: InputFile, cause: unknown): ConclaveError {
   if (cause instanceof BadInputError) return new ConclaveError('INPUT', cause.message, { cause });
-  const advice =
-    cause instanceof NotTextError && !(cause instanceof CompressedError)
-      ? '; to read it anyway, give its encoding with --encoding, such as utf-8 or utf-16le'
-      : '';
   const code = isDiskFull(cause) ? 'OUTPUT' : 'INPUT';
-  return new ConclaveError(code, `cannot read ${file}: ${messageOf(cause)}${advice}`, { cause });
+  return new ConclaveError(code, `cannot read ${file}: ${messageOf(cause)}`, { cause });
 }
 
 /** The buffer for the start of a file. `inspect` is synchronous, so all calls can share it. */
@@ -105,8 +99,9 @@ function inspect(
     if (head.length !== Math.min(sizeBytes, HEAD_BYTES)) return { input: listed, isPlain: false };
     const input = { ...listed, sizeBytes, fingerprint };
     if (detectCompression(head) !== undefined) return { input, isPlain: false };
-    const form = detectEncoding(head, encoding);
-    if (form.encoding !== 'utf-8' || form.bomBytes > 0) return { input, isPlain: false };
+    const form = encodingOf(head, encoding);
+    if (form.name !== 'utf-8' || form.hasMark) return { input, isPlain: false };
+    refuseNul(head, encoding?.name, (index) => `byte ${index}`);
     const hasCr = !head.includes('\n') && hasCrLineEndings(fd, sizeBytes);
     return { input, isPlain: !hasCr || keepsCr?.(input.file) === true };
   } finally {
@@ -120,7 +115,14 @@ async function convertToUtf8(
   { directory, encoding, signal, keepsCr }: TextOptions,
 ): Promise<InputFile> {
   const path = join(directory, `input-${number}`);
-  const text = (chunks: AsyncIterable<Buffer>) => utf8Of(chunks, encoding);
+  async function* text(file: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let offset = 0;
+    for await (const chunk of utf8Of(file, encoding)) {
+      refuseNul(chunk, encoding?.name, (index) => `byte ${offset + index} of its text`);
+      offset += chunk.length;
+      yield chunk;
+    }
+  }
   await pipeline(sourceOf(input), text, createWriteStream(path), signal ? { signal } : {});
   const sizeBytes = statSync(path).size;
   await convertCrLineEndings(path, sizeBytes, () => keepsCr?.(input.file) === true, signal);
@@ -155,27 +157,26 @@ async function* plannedBytesOf(input: InputFile): AsyncGenerator<Buffer> {
 /** Decompresses and decodes a file to UTF-8, without a byte order mark. */
 async function* utf8Of(
   file: AsyncIterable<Buffer>,
-  encoding: string | undefined,
+  encoding: Encoding | undefined,
   layers = 0,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Buffer> {
   const { head, chunks } = await peekHead(file);
   const compression = layers < COMPRESSION_LAYERS_MAX ? detectCompression(head) : undefined;
   if (compression !== undefined) {
     yield* utf8Of(compression.stream(chunks), encoding, layers + 1);
     return;
   }
-  const form = detectEncoding(head.subarray(0, HEAD_BYTES), encoding);
-  if (form.encoding === 'utf-8') {
-    let skipped = form.bomBytes;
-    for await (const chunk of chunks) {
-      yield chunk.subarray(skipped);
-      skipped = 0;
-    }
+  const form = encodingOf(head, encoding);
+  if (form.name !== 'utf-8') {
+    yield* transcode(chunks, form);
     return;
   }
-  const decoder = decoderOf(form.encoding);
-  for await (const chunk of chunks) yield Buffer.from(decoder.decode(chunk));
-  yield Buffer.from(decoder.end());
+  // UTF-8 is copied without decoding, because `sort` keeps invalid bytes.
+  let skipped = form.hasMark ? UTF8_MARK_BYTES : 0;
+  for await (const chunk of chunks) {
+    yield chunk.subarray(skipped);
+    skipped = 0;
+  }
 }
 
 /** Reads enough to detect the file's format. `chunks` yields the whole file, including `head`. */

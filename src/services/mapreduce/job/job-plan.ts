@@ -13,7 +13,7 @@ import {
 } from '../../../../machines/mapreduce/job-spec.js';
 import { usage } from '../../../runtime/support/errors.js';
 import { warnOnce } from '../../../runtime/support/misspelt.js';
-import { requireEncoding } from '../../../runtime/text/text-encoding.js';
+import { loadEncoding } from '../../../runtime/text/text-encoding.js';
 import type { AppTraits } from '../app.js';
 import { keepCrAndWarn } from '../input/carriage-returns.js';
 import { textsOf } from '../input/input-texts.js';
@@ -57,10 +57,10 @@ export async function planJob(
   requireTypes(options);
   const numbers = readNumbers(options);
   const { pattern, signal } = options;
-  const encoding = options.encoding === undefined ? undefined : requireEncoding(options.encoding);
+  const encoding = await loadEncoding(options.encoding);
   const appOptions = {
     ...(pattern !== undefined && { pattern }),
-    ...(encoding !== undefined && { encoding }),
+    ...(encoding !== undefined && { encoding: encoding.name }),
   };
   const { reference, traits } = await prepareApp(options.app, appOptions, { signal, environment });
   const appName = reference.type === 'builtin' ? reference.name : fileURLToPath(reference.url);

@@ -1,4 +1,5 @@
 /** Groups a sorted stream by key, and iterates over the values of each key. */
+import type { ValueKind } from '../app.js';
 import { allocateBlock, copy, textOf } from './byte-block.js';
 import { FREQUENT_BYTES, FREQUENT_VALUES } from './frequent-key.js';
 import {
@@ -6,19 +7,21 @@ import {
   REPEATED_HEADER_BYTES,
   type RecordStream,
   readCount,
+  readValue,
   repeatsKey,
+  type Value,
 } from './record-stream.js';
 
 export class Groups {
   readonly #stream: RecordStream;
-  readonly #kind: 'text' | 'counts';
+  readonly #kind: ValueKind;
   /**
    * The stream's current pair: the unread first value of the current key, a value that has been
    * read, or the first pair of the next key.
    */
   #position: 'start' | 'firstValue' | 'value' | 'nextKey' | 'end' = 'start';
   /** The current value if the stream's pair is `REPEATED`, and how often it is still to come. */
-  #repeatedText: string | undefined;
+  #repeated: Value | undefined;
   #repeatsLeft = 0;
   /** The current key is `key[0, keyLength)`. */
   key = allocateBlock(256);
@@ -26,7 +29,7 @@ export class Groups {
   /** The length of its common prefix with the previous key. */
   sharedBytes = 0;
 
-  constructor(stream: RecordStream, kind: 'text' | 'counts') {
+  constructor(stream: RecordStream, kind: ValueKind) {
     this.#stream = stream;
     this.#kind = kind;
   }
@@ -56,24 +59,23 @@ export class Groups {
     else if (!this.#stream.next()) this.#position = 'end';
     else if (!repeatsKey(this.#stream)) this.#position = 'nextKey';
     if (this.#position !== 'value') return false;
-    if (this.#kind === 'text') this.#readRepeats();
+    if (this.#kind === 'values') this.#readRepeats();
     return true;
   }
 
   #readRepeats(): void {
     const { block, valueStart, valueEnd } = this.#stream;
-    const textStart = valueStart + REPEATED_HEADER_BYTES;
-    this.#repeatedText = undefined;
-    if (textStart > valueEnd || block.bytes[valueStart] !== REPEATED) return;
+    const start = valueStart + REPEATED_HEADER_BYTES;
+    this.#repeated = undefined;
+    if (start > valueEnd || block.bytes[valueStart] !== REPEATED) return;
     this.#repeatsLeft = block.view.getUint16(valueStart + 1, true) - 1;
-    this.#repeatedText = textOf(block, textStart, valueEnd);
+    this.#repeated = readValue(block, start, valueEnd);
   }
 
-  /** The current value as a string. A count is formatted in decimal. */
-  get valueText(): string {
-    if (this.#kind === 'counts') return String(this.valueCount);
+  get value(): Value {
+    if (this.#kind === 'counts') return this.valueCount;
     const { block, valueStart, valueEnd } = this.#stream;
-    return this.#repeatedText ?? textOf(block, valueStart, valueEnd);
+    return this.#repeated ?? readValue(block, valueStart, valueEnd);
   }
 
   get valueCount(): number {
@@ -85,11 +87,11 @@ export class Groups {
   }
 
   /** Reads the key's remaining values. Calls `onMany` periodically if the key is frequent. */
-  values(onMany?: (count: number) => void): string[] {
-    const values: string[] = [];
+  values(onMany?: (count: number) => void): Value[] {
+    const values: Value[] = [];
     let unreportedBytes = 0;
     while (this.nextValue()) {
-      values.push(this.valueText);
+      values.push(this.value);
       unreportedBytes += this.#stream.valueEnd - this.#stream.valueStart;
       if (values.length % FREQUENT_VALUES !== 0 && unreportedBytes < FREQUENT_BYTES) continue;
       unreportedBytes = 0;
@@ -99,11 +101,11 @@ export class Groups {
   }
 
   /** Reads the key's next values, up to the size of a frequent key. Empty if none remain. */
-  batch(): string[] {
-    const values: string[] = [];
+  batch(): Value[] {
+    const values: Value[] = [];
     let bytes = 0;
     while (values.length < FREQUENT_VALUES && bytes < FREQUENT_BYTES && this.nextValue()) {
-      values.push(this.valueText);
+      values.push(this.value);
       bytes += this.#stream.valueEnd - this.#stream.valueStart;
     }
     return values;

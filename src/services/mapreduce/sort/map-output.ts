@@ -15,7 +15,7 @@
  */
 import { join } from 'node:path';
 import type { AttemptId, JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
-import { type App, type ReduceFunction, valueKind } from '../app.js';
+import { type App, type Combine, type ValueKind, valueKind } from '../app.js';
 import { CountingArgument } from '../counting-argument.js';
 import {
   describeType,
@@ -25,7 +25,7 @@ import {
   requireUnicode,
   textOrUndefined,
 } from '../output-line.js';
-import { textOfCombined } from '../reduce-result.js';
+import { combinedValue } from '../reduce-result.js';
 import { ByteBlock, textOf } from './byte-block.js';
 import { ByteTable, TABLE_KEYS_MAX } from './byte-table.js';
 import { Groups } from './groups.js';
@@ -33,7 +33,15 @@ import { Merge } from './merge.js';
 import { mergeSections, type Section } from './merge-sections.js';
 import { PairBuffer, type SortedBuffer } from './pair-buffer.js';
 import { makePartitioner } from './partition.js';
-import { COUNT_MAX, REPEATS_MAX, type RecordStream, writeText } from './record-stream.js';
+import {
+  COUNT_MAX,
+  NUMBER_BYTES,
+  REPEATS_MAX,
+  type RecordStream,
+  type Value,
+  writeText,
+  writeValue,
+} from './record-stream.js';
 import { makeScratch, RunWriter } from './run-writer.js';
 
 const LINE_FEED = 10;
@@ -85,12 +93,12 @@ export function releaseMapBuffers(): void {
 
 export class MapOutput {
   readonly #options: MapOutputOptions;
-  readonly #kind: 'text' | 'counts';
+  readonly #kind: ValueKind;
   /** The combiner is `'sum'`. */
   readonly #isSumming: boolean;
   #tableUse: TableUse;
   /** With `distinct` and `repeats`, the value of all keys in the table. */
-  #tableValue = '';
+  #tableValue: Value = '';
   /** With `repeats`, the number of pairs that the table has counted. */
   #tablePairs = 0;
   readonly #table: ByteTable;
@@ -151,18 +159,20 @@ export class MapOutput {
     return this.#checked(textOrUndefined(key) ?? refuseType(key, 'map emitted a key'), 'key');
   }
 
-  /** Returns an emitted value as text, or as a count if the combiner is `'sum'`. */
-  checkedValue(key: string, value: unknown): string | number {
+  /** Returns an emitted value, as a count if the combiner is `'sum'`. Throws if it is invalid. */
+  checkedValue(key: string, value: unknown): Value {
     if (this.#isSumming) return requireCount(value, key);
-    const text =
-      textOrUndefined(value) ??
-      refuseType(value, `map emitted, for the key ${quoted(key)}, a value`);
-    return typeof value === 'number' ? text : this.#checked(text, 'value', key);
+    if (typeof value === 'number') return value;
+    // The values of `'sum'` are numbers even if the job has turned its combiner off.
+    const count = this.#options.app.combine === 'sum' ? integerOrUndefined(value) : undefined;
+    if (count !== undefined) return count;
+    if (typeof value === 'string') return this.#checked(value, 'value', key);
+    return refuseType(value, `map emitted, for the key ${quoted(key)}, a value`);
   }
 
   /** Adds the results of `checkedKey` and `checkedValue`. */
-  addChecked(key: string, value: string | number): void {
-    if (typeof value === 'number') this.#addCount(key, value);
+  addChecked(key: string, value: Value): void {
+    if (this.#isSumming) this.#addCount(key, value as number);
     else if (this.#tableUse === 'repeats') this.#addRepeat(key, value);
     else this.#pairs.addText(key, value);
   }
@@ -170,7 +180,8 @@ export class MapOutput {
   emitBytes(block: ByteBlock, start: number, end: number, count: number): void {
     if (this.#tableUse === 'none') {
       this.checkKeyBytes(block, start, end);
-      this.#pairs.addBytes(block, start, end, this.#kind === 'counts' ? count : String(count));
+      if (this.#kind === 'counts') this.#pairs.addCount(block, start, end, count);
+      else this.#pairs.addBytes(block, start, end, count);
     } else if (this.#table.add(block.bytes, start, end, count)) {
       if (this.#tableUse === 'distinct') this.#addDistinct(block, start, end);
       this.#drainTableIfFull();
@@ -215,12 +226,12 @@ export class MapOutput {
 
   #addDistinct(block: ByteBlock, start: number, end: number): void {
     // The value is the same for the whole file, so only its first pair is checked.
-    if (this.#table.size === 1) this.#checked(this.#tableValue, 'value', textOf(block, start, end));
+    if (this.#table.size === 1) this.checkedValue(textOf(block, start, end), this.#tableValue);
     this.#pairs.addBytes(block, start, end, this.#tableValue);
   }
 
-  #addRepeat(key: string, value: string): void {
-    if (value !== this.#tableValue) this.#drainTable();
+  #addRepeat(key: string, value: Value): void {
+    if (!Object.is(value, this.#tableValue)) this.#drainTable();
     if (this.#tableUse === 'none') {
       this.#pairs.addText(key, value);
       return;
@@ -278,7 +289,7 @@ export class MapOutput {
   #addCounted(block: ByteBlock, start: number, end: number, count: number): void {
     if (this.#tableUse === 'sums') {
       this.checkKeyBytes(block, start, end);
-      this.#pairs.addBytes(block, start, end, count);
+      this.#pairs.addCount(block, start, end, count);
       return;
     }
     for (let left = count; left > 0; left -= REPEATS_MAX) {
@@ -359,7 +370,7 @@ async function writeCombined(
   groups: Groups,
   writer: RunWriter,
   { mapStream, reduceIterator }: App,
-  combine: ReduceFunction,
+  combine: Exclude<Combine, 'sum'>,
   onCall: () => void,
 ): Promise<void> {
   const isBatched = mapStream !== undefined || reduceIterator !== undefined;
@@ -372,9 +383,11 @@ async function writeCombined(
       onCall();
       const result = combine(key, values, NOT_COUNTING);
       const combined = typeof result === 'string' ? result : await result;
-      const value = Buffer.from(requireUnicode(textOfCombined(key, combined), 'value', key));
+      const value = combinedValue(key, combined);
+      const size = typeof value === 'number' ? NUMBER_BYTES : Buffer.byteLength(value);
+      const encoded = new ByteBlock(Buffer.allocUnsafe(size));
       const keyBytes = { block, keyStart: 0, keyEnd, sharedBytes };
-      writer.write(keyBytes, new ByteBlock(value), 0, value.length);
+      writer.write(keyBytes, encoded, 0, writeValue(encoded, 0, value));
       sharedBytes = keyEnd;
     }
   }

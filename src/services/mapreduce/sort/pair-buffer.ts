@@ -11,11 +11,14 @@ import { KEY_LENGTH_BYTES, KeySorter, keyLengthAt, SCRATCH_WORDS } from './key-s
 import type { Partitioner } from './partition.js';
 import {
   COUNT_BYTES_MAX,
+  NUMBER_BYTES,
   REPEATED,
   REPEATED_HEADER_BYTES,
   type RecordStream,
+  type Value,
   writeCount,
   writeText,
+  writeValue,
 } from './record-stream.js';
 
 /** The distances from the header's fields to the key. */
@@ -77,31 +80,40 @@ export class PairBuffer {
     return this.#block;
   }
 
-  addText(key: string, value: string): void {
+  addText(key: string, value: Value): void {
     const at = this.#reserve(bytesMaxOf(key) + bytesMaxOf(value));
     const { bytes } = this.#block;
     const keyEnd = writeText(bytes, at, key);
-    this.#endPair(at, keyEnd, writeText(bytes, keyEnd, value), key);
+    this.#endPair(at, keyEnd, writeValue(this.#block, keyEnd, value), key);
   }
 
-  /** Adds a pair whose key is `source[start, end)`. A number is stored as a count. */
-  addBytes(source: ByteBlock, start: number, end: number, value: string | number): void {
-    const isCount = typeof value === 'number';
-    const at = this.#reserve(end - start + (isCount ? COUNT_BYTES_MAX : bytesMaxOf(value)));
-    const { bytes } = this.#block;
+  /** Adds a pair whose key is `source[start, end)`. */
+  addBytes(source: ByteBlock, start: number, end: number, value: Value): void {
+    const at = this.#reserve(end - start + bytesMaxOf(value));
     const keyEnd = copy(source, start, end, this.#block, at);
-    const valueEnd = isCount ? writeCount(bytes, keyEnd, value) : writeText(bytes, keyEnd, value);
-    this.#endPair(at, keyEnd, valueEnd, undefined);
+    this.#endPair(at, keyEnd, writeValue(this.#block, keyEnd, value), undefined);
+  }
+
+  /** Like `addBytes`, for a job that stores all of its values as counts. */
+  addCount(source: ByteBlock, start: number, end: number, count: number): void {
+    const at = this.#reserve(end - start + COUNT_BYTES_MAX);
+    const keyEnd = copy(source, start, end, this.#block, at);
+    this.#endPair(at, keyEnd, writeCount(this.#block.bytes, keyEnd, count), undefined);
   }
 
   /** Adds one pair that stands for `times` equal pairs, at most `REPEATS_MAX`. */
-  addRepeated(source: ByteBlock, start: number, end: number, value: string, times: number): void {
+  addRepeated(source: ByteBlock, start: number, end: number, value: Value, times: number): void {
     const at = this.#reserve(end - start + REPEATED_HEADER_BYTES + bytesMaxOf(value));
     const { bytes, view } = this.#block;
     const keyEnd = copy(source, start, end, this.#block, at);
     bytes[keyEnd] = REPEATED;
     view.setUint16(keyEnd + 1, times, true);
-    this.#endPair(at, keyEnd, writeText(bytes, keyEnd + REPEATED_HEADER_BYTES, value), undefined);
+    this.#endPair(
+      at,
+      keyEnd,
+      writeValue(this.#block, keyEnd + REPEATED_HEADER_BYTES, value),
+      undefined,
+    );
   }
 
   /** Removes all pairs, but keeps the memory for reuse. */
@@ -200,9 +212,10 @@ export class PairBuffer {
   }
 }
 
-function bytesMaxOf(text: string): number {
-  const { length } = text;
-  return length > ESTIMATED_UNITS_MAX ? Buffer.byteLength(text) : length * BYTES_PER_UNIT_MAX;
+function bytesMaxOf(value: Value): number {
+  if (typeof value === 'number') return NUMBER_BYTES;
+  const { length } = value;
+  return length > ESTIMATED_UNITS_MAX ? Buffer.byteLength(value) : length * BYTES_PER_UNIT_MAX;
 }
 
 class PairStream implements RecordStream {

@@ -2,7 +2,7 @@
  * A sorted sequence of key/value pairs as bytes. Memory buffers, sections on disk and merges all
  * implement this interface.
  */
-import type { ByteBlock } from './byte-block.js';
+import { type ByteBlock, textOf } from './byte-block.js';
 
 /**
  * A cursor over pairs. `next()` advances it and sets the fields, so no object is allocated per
@@ -38,13 +38,33 @@ export const COUNT_BYTES_MAX = 16;
 export const COUNT_MAX = 2 ** 52 - 1;
 
 /**
- * A text value that starts with this byte, which UTF-8 never uses, stands for several equal values.
- * Their number follows as a 16-bit little-endian integer, and then the text. The number is small,
+ * A value that starts with this byte, which UTF-8 never uses, stands for several equal values.
+ * Their number follows as a 16-bit little-endian integer, and then the value. The number is small,
  * because a reader uses it before the checksum can show that it is corrupt.
  */
 export const REPEATED = 0xff;
 export const REPEATED_HEADER_BYTES = 3;
 export const REPEATS_MAX = 0xffff;
+
+/** A value keeps its type on the way from `map` to `combine` and `reduce`. */
+export type Value = string | number;
+
+/** A number is stored as this byte, which UTF-8 never uses, and a little-endian double. */
+const NUMBER = 0xfe;
+export const NUMBER_BYTES = 9;
+
+/** Writes a string as UTF-8, or a number with its mark. Returns the end offset. */
+export function writeValue({ bytes, view }: ByteBlock, at: number, value: Value): number {
+  if (typeof value === 'string') return writeText(bytes, at, value);
+  bytes[at] = NUMBER;
+  view.setFloat64(at + 1, value, true);
+  return at + NUMBER_BYTES;
+}
+
+export function readValue(block: ByteBlock, start: number, end: number): Value {
+  const isNumber = end - start === NUMBER_BYTES && block.bytes[start] === NUMBER;
+  return isNumber ? block.view.getFloat64(start + 1, true) : textOf(block, start, end);
+}
 
 /** Writes an unsigned integer as a varint (LEB128). Returns the end offset. */
 export function writeVarint(bytes: Uint8Array, at: number, value: number): number {

@@ -21,7 +21,7 @@ const options = {
   }),
   encoding: text('--encoding <name>', {
     text: 'encoding of a file without a byte order mark, such as windows-1252 or utf-16le',
-    shown: 'UTF-8',
+    shown: 'UTF-8; invalid files are rejected',
   }),
   html: text('--html <file>', { text: 'also write a self-contained HTML timeline of the history' }),
 };

@@ -137,6 +137,7 @@ export const mapreduce = {
     'Sizes are in bytes, with an optional suffix: 64K is 65536, 16M is 16777216, 1G is ' +
       '1073741824.',
     'UTF-16 files with a byte order mark, and gzip or zstd files, are decoded automatically.',
+    'A file with a NUL character is rejected, unless you give --encoding utf-8.',
     'A module exports map(file, contents, emit) or mapBytes(file, bytes, emit), and ' +
       'reduce(key, values). It may also export combine, partition and splittable.',
     'For files and keys that do not fit into memory, export mapStream(file, stream, emit) and ' +

@@ -1,10 +1,6 @@
-/** Reads a file that the user has chosen, and detects its encoding as the command line does. */
-
-import {
-  COMPRESSION_LAYERS_MAX,
-  detectEncoding,
-  HEAD_BYTES,
-} from '../../../runtime/text/detect-encoding.js';
+/** Reads a file that the user has chosen, in the encoding of its byte order mark or in UTF-8. */
+import { getBOMEncoding } from '@exodus/bytes/encoding-browser.js';
+import { COMPRESSION_LAYERS_MAX, refuseArchive } from '../../../runtime/text/archives.js';
 import { withLineFeeds } from '../../../runtime/text/line-endings.js';
 
 const MEBIBYTES_MAX = 64;
@@ -17,7 +13,8 @@ export async function readFileText(file: Blob): Promise<string> {
     if (!isGzip) break;
     bytes = await readAll(new Blob([bytes]).stream().pipeThrough(new DecompressionStream('gzip')));
   }
-  const { encoding } = detectEncoding(bytes.subarray(0, HEAD_BYTES));
+  refuseArchive(bytes);
+  const encoding = getBOMEncoding(bytes) ?? 'utf-8';
   try {
     return withLineFeeds(new TextDecoder(encoding, { fatal: true }).decode(bytes));
   } catch (cause) {
