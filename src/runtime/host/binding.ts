@@ -18,7 +18,7 @@ import type {
 import type { SnapshotFiles } from '../../../actors/raft/snapshot-store.js';
 import type { OverflowListener } from '../router/overflow.js';
 import type { ClusterClock } from '../router/thread-directory.js';
-import type { NeededRecords } from '../storage/disk/actor-log-files.js';
+import type { LogOwner } from '../storage/disk/actor-log-files.js';
 import type { SegmentSizes } from '../storage/log/segmented-log.js';
 import type { Endpoint } from './endpoint.js';
 import type { NoticeBoard } from './notices.js';
@@ -157,8 +157,8 @@ export interface ActorBinding {
   readonly turnInputsMax?: number;
   /** @internal The actor writes no records, so it needs no files, even with a data directory. */
   readonly storesNothing?: boolean;
-  /** @internal The actor does not start if its log has lost files with these records. */
-  readonly neededRecords?: NeededRecords;
+  /** @internal The actor does not start if its log has lost files. */
+  readonly logOwner?: LogOwner;
   /** @internal Replaces the default sizes of the log's files. */
   readonly segmentSizes?: SegmentSizes;
   /**

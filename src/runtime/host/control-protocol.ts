@@ -194,3 +194,7 @@ export const UNTAKEN_FLAG = 1;
 /** The index of the word in `flags` that increases while a replica is saving its state again. */
 export const REPAIR_PROGRESS = 2;
 export const FLAG_WORDS = 4;
+/** The `event` of the warning that a message has become a dead letter. */
+export const DEAD_LETTER_EVENT = 'dead_letter';
+/** The `event` of the warning that one end of a reliable link has older data than before. */
+export const LINK_GAP_EVENT = 'link_gap';

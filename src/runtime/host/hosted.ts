@@ -316,7 +316,7 @@ export class Hosted {
     };
   };
 
-  #openLog({ isMostlyIdle, segmentSizes, storesNothing, neededRecords }: ActorBinding): ActorLog {
+  #openLog({ isMostlyIdle, segmentSizes, storesNothing, logOwner }: ActorBinding): ActorLog {
     const { name, storageDir, incarnation, isReplica, isVerified, journalError } = this.setup;
     if (storageDir === undefined || storesNothing) return new MemoryLog();
     const error = isReplica ? checkPresence(storageDir) : undefined;
@@ -331,7 +331,7 @@ export class Hosted {
       onLog({ type: 'log', actor: name, at: now(), level: 'warn', message, fields: undefined });
     };
     if (where !== undefined) warn(`${CUT_LOG} ${where}`);
-    const actorFiles = neededRecords && new ActorLogFiles(storageDir, neededRecords);
+    const actorFiles = logOwner && new ActorLogFiles(storageDir, logOwner);
     this.#files = actorFiles ?? new NodeFiles(storageDir);
     const journal = this.#journal?.join(basename(storageDir), !isMostlyIdle, warn);
     const options = { directory: storageDir, fsync, files: this.#files, journal } as const;

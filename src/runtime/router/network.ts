@@ -272,6 +272,13 @@ export class Network {
     return this.#table.sum(this.#ids(), this.#knownIds(name));
   }
 
+  /** @internal Like `totalsInto`, without the links from some senders. */
+  totalsExcept(senders: ReadonlySet<Address>, name: Address): NetworkTotals {
+    const others = this.#directory.names().filter((it) => !senders.has(it));
+    const ids = others.map((it) => this.#directory.idOf(it));
+    return this.#table.sum(ids, this.#knownIds(name));
+  }
+
   #cut(from: Address, to: Address, isDown: boolean): void {
     this.#changes++;
     for (const link of this.#links(from, to)) this.#table.setDown(...link, DOWN_CUT, isDown);

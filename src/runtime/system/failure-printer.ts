@@ -2,8 +2,10 @@
 import { inspect } from 'node:util';
 import type { ThreadDeath } from '../host/actor-thread.js';
 import {
+  DEAD_LETTER_EVENT,
   DRAIN_TIMEOUT_EVENT,
   LATE_CALL_EVENT,
+  LINK_GAP_EVENT,
   MISSING_FIELDS_EVENT,
   OVERFLOW_EVENT,
   SKIPPED_MEMBERS_EVENT,
@@ -26,6 +28,8 @@ const PRINTED_EVENTS = [
   UNUSED_STATE_EVENT,
   MISSING_FIELDS_EVENT,
   SKIPPED_MEMBERS_EVENT,
+  DEAD_LETTER_EVENT,
+  LINK_GAP_EVENT,
 ];
 
 export class FailurePrinter {

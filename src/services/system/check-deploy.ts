@@ -9,12 +9,15 @@ import type { DeployReport } from '../durable/api/queries.js';
 import { requirePersist } from './application/placement.js';
 import { filledFieldsWarning } from './deploys/added-fields.js';
 import { type Misfit, UNCLAIMED } from './deploys/migration.js';
+import { PendingMessages } from './deploys/pending-messages.js';
 import { incompatibleError, StateLoader } from './deploys/state-loader.js';
-import { memberOf } from './messaging/addresses.js';
+import { localDriversOf } from './links/link-host.js';
+import { memberOf, threadNames } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { SystemOptions } from './options.js';
 import { checkBackup } from './storage/backup-files.js';
-import { liveRecordsIn, splitRecord } from './storage/stored-records.js';
+import { isLinkKey, memberHeaderBytes } from './storage/rows.js';
+import { liveRowsIn } from './storage/stored-records.js';
 import { unusedLogs } from './storage/unused-state.js';
 
 const EXAMPLES_MAX = 10;
@@ -38,7 +41,7 @@ export interface CheckDeployOptions extends Pick<SystemOptions, 'module'> {
  * const isSafe = ({ broken, warnings }: SystemDeployReport) => broken + warnings.length === 0;
  */
 export interface SystemDeployReport extends DeployReport {
-  /** The start's warnings of new context fields that may be renamed ones. */
+  /** New context fields that may be renamed ones, and messages that become dead letters. */
   readonly warnings: readonly string[];
 }
 
@@ -58,12 +61,16 @@ export async function check(options: CheckDeployOptions): Promise<SystemDeployRe
   for (const [name, spec] of Object.entries({ ...actors, ...families })) {
     if (spec.persist) loaders.set(name, new StateLoader(spec, { isDeploy: true, unixMs }));
   }
+  const pending = new PendingMessages(localDriversOf(definition, threadNames(definition, '')));
   for (const [folder, owner] of unusedLogs(backup, [])) {
-    for (const bytes of liveRecordsIn(join(backup, ACTORS, folder), owner).values()) {
-      const [name, record] = splitRecord(owner, bytes);
+    const rows = liveRowsIn(join(backup, ACTORS, folder), owner);
+    pending.add(rows);
+    for (const [name, record] of rows) {
+      if (isLinkKey(name)) continue;
       const isSameKind = (name !== owner) === Object.hasOwn(families, owner);
       const loader = isSameKind ? loaders.get(owner) : undefined;
-      const loaded = loader?.load(name, record, bytes.length - record.length) ?? UNCLAIMED;
+      const headerBytes = name === owner ? 0 : memberHeaderBytes(name);
+      const loaded = loader?.load(name, record, headerBytes) ?? UNCLAIMED;
       report.total++;
       if (!('problem' in loaded)) report.upgraded += Number(loaded.isUpgraded === true);
       else if (++report.broken <= EXAMPLES_MAX) report.examples.push(errorOf(owner, name, loaded));
@@ -72,7 +79,7 @@ export async function check(options: CheckDeployOptions): Promise<SystemDeployRe
   const warnings = [...loaders].flatMap(([name, { filledFields }]) => {
     return filledFields.size > 0 ? filledFieldsWarning(name, [...filledFields.keys()]) : [];
   });
-  return { ...report, warnings };
+  return { ...report, warnings: [...warnings, ...pending.warnings()] };
 }
 
 function errorOf(machine: string, name: Address, misfit: Misfit): ConclaveError {

@@ -4,9 +4,17 @@
  * Threads and the simulator run this same code, each with its own `MachineHost`.
  */
 import type { AnyActorDefinition, Driver, StepListener } from '../../../actors/define-actor.js';
-import type { ActorPorts, Address, Envelope, Input, Micros } from '../../../actors/ports.js';
+import type {
+  ActorPorts,
+  Address,
+  Envelope,
+  Input,
+  Micros,
+  Outgoing,
+} from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import { describeFailure } from '../../runtime/host/failure.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
 import type { SystemActor } from './define.js';
 import {
@@ -17,13 +25,21 @@ import {
   type MachineHost,
   type RunningInvoke,
 } from './host.js';
-import type { Delivery, InstanceDriver, MachineInstance, StepFailure } from './instance.js';
-import { outgoing, replyAddress, senderAddress } from './messaging/addresses.js';
-import { decodeMessage, encodeMessage, refusalOf, routeOf } from './messaging/messages.js';
+import type { InstanceDriver, MachineInstance, StepFailure } from './instance.js';
+import type { StoredLetter } from './links/dead-letters.js';
+import type { LinkDriver, LinkHost } from './links/link-host.js';
+import { backlogError, Links } from './links/links.js';
+import { outgoing } from './messaging/addresses.js';
+import { type Delivery, deliveryOf, linkedDeliveryOf } from './messaging/delivery.js';
+import { EXPECTED, isFrame } from './messaging/frames.js';
+import { encodeMessage, type Rejection, refusalOf } from './messaging/messages.js';
 import { nameOfPeer, type Peer } from './messaging/peers.js';
 import { Outbox } from './outbox.js';
 import { visitObjects } from './stepping/plain-data.js';
+import type { Effect } from './stepping/stepper.js';
+import type { KeptMessage } from './storage/link-rows.js';
 import type { Invoke } from './storage/records.js';
+import type { RowLog } from './storage/row-log.js';
 
 /**
  * Messages leave at the end of a turn, so short turns let their receivers work in parallel. A
@@ -35,6 +51,10 @@ const VOLATILE_TURN_INPUTS_MAX = 64;
 const TURN_MICROS_MAX = 20_000;
 /** A clock read is slow compared with a simple step, so a long turn reads it only this seldom. */
 const STEPS_PER_CLOCK_READ = 8;
+
+/** While the system is above the limit of its backlog, due timers wait for this one. */
+const BACKLOG_TIMER = 'backlog';
+const BACKLOG_POLL_MICROS = 100_000;
 
 const ANSWERS = {
   handled: encodeMessage('handled', { type: 'handled' }),
@@ -80,6 +100,9 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   protected readonly context: PortContext;
   protected readonly ports: ActorPorts;
   protected readonly onStep: StepListener;
+  protected log!: RowLog;
+  /** Undefined if the host has no links. */
+  protected links: Links | undefined;
   /** The time at which the turn started. */
   protected now: Micros = 0;
   /** A named actor has crashed, and waits for the disk before it exits. It loses its mailbox. */
@@ -88,6 +111,9 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   readonly #posted: (() => void)[] = [];
   /** The events that the last of those inputs will handle, if `postEvent` has posted it. */
   #lateEvents: (() => void)[] | undefined;
+  #isTurnOver = (): boolean => false;
+  /** The timers that are due, but wait for the backlog to shrink. */
+  readonly #waitingTimers = new Set<string>();
   #isDraining = false;
   /** The actor has handled the messages that were in its mailbox when the drain began. */
   #ignoresServers = false;
@@ -115,30 +141,29 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   abstract crashed(instance: MachineInstance, failure: StepFailure): void;
   abstract inspect(...query: Parameters<ActorQueries['inspect']>): void;
   protected abstract deadlineOf(instance: MachineInstance, timer: string): Micros | undefined;
-  /** The log records of the present state. Later steps do not change the result. */
-  protected abstract liveRecords(): Iterator<LogRecord>;
-  protected abstract deliver(delivery: Delivery): void;
+  /** Whether the driver has this actor or member. */
+  protected abstract exists(name: Address): boolean;
+  /** Returns undefined if the message was handled. */
+  protected abstract deliver(delivery: Delivery): Rejection | undefined;
   protected abstract fireTimer(name: string): void;
-  /** Writes the changed records, at the end of a batch. */
-  protected abstract write(): void;
-  protected abstract synced(upTo: number): void;
 
   receive(inputs: readonly Input[], now: Micros): number {
     this.now = now;
-    const isTurnOver = this.turnLimit(now);
+    this.#isTurnOver = this.turnLimit(now);
     let left = inputs.length;
     let messages = 0;
     for (const input of inputs) {
       if (input.type === 'message' && !this.hasCrashed) {
-        messages++;
+        // `health` counts the messages of local links at their senders instead.
+        if (!this.links?.isLinkedTo(input.envelope.from)) messages++;
         this.#receiveMessage(input.envelope);
       } else if (input.type === 'completed') this.#posted.shift()?.();
-      else if (input.type === 'timer' && !this.host.isClosing()) this.fireTimer(input.timer);
+      else if (input.type === 'timer') this.#onTimer(input.timer);
       else if (input.type === 'persisted') {
         this.outbox.synced(input.upTo);
         this.synced(input.upTo);
       }
-      if (--left > 0 && isTurnOver()) break;
+      if (--left > 0 && this.#isTurnOver()) break;
     }
     this.write();
     const { addCount } = this.host;
@@ -150,13 +175,59 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   capture(): Iterator<LogRecord> {
     this.outbox.isHeld = true;
-    return this.liveRecords();
+    return this.log.capture();
   }
 
   release(): void {
     if (!this.outbox.isHeld) return;
     this.outbox.isHeld = false;
     this.post('release', '', () => this.outbox.synced());
+  }
+
+  listLetters(answer: (letters: readonly StoredLetter[]) => void): void {
+    this.post('letters', '', () => {
+      const letters = this.links?.letters.list() ?? [];
+      this.outbox.whenStored(() => answer(letters));
+    });
+  }
+
+  repairLetter(action: 'retry' | 'discard', number: number, answer: (error?: Error) => void): void {
+    this.post('letters', '', () => {
+      if (this.hasCrashed) return;
+      const error = this.links?.repair(action, number);
+      this.outbox.whenStored(() => answer(error));
+    });
+  }
+
+  onRestart(name: Address): void {
+    this.post('links', '', () => this.links?.onRestart(name));
+  }
+
+  /** Call this first in `start`. */
+  protected open(log: RowLog): void {
+    const { links } = this.host;
+    this.log = log;
+    this.links = links && new Links(this.#linkDriver(links), [...log.linkRows()]);
+  }
+
+  /** Writes the changed rows, at the end of a batch. */
+  protected write(): void {
+    this.links?.seal();
+    this.outbox.written(this.log.write(this.ports.storage));
+  }
+
+  protected synced(upTo: number): void {
+    this.log.synced(this.ports.storage, upTo);
+  }
+
+  /** Returns true if the timer must wait for the backlog. `fireTimer` then gets it again. */
+  protected postpones(timer: string): boolean {
+    if (this.#waitingTimers.size === 0) {
+      if (!this.links?.isFull) return false;
+      this.ports.timers.set(BACKLOG_TIMER, BACKLOG_POLL_MICROS);
+    }
+    this.#waitingTimers.add(timer);
+    return true;
   }
 
   /** Describes an instance for `inspect`. */
@@ -215,21 +286,10 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     this.#lateEvents.push(work);
   }
 
-  send(from: Address, to: Address, payload: Uint8Array): void {
+  send(from: Address, { to, event, payload }: Extract<Effect, { type: 'send' }>): void {
     const message = outgoing(this.host.names, { from, to }, payload);
     this.receivers?.push(message.to);
-    if (this.outbox.isEmpty) this.ports.router.send(message);
-    else this.outbox.whenStored(() => this.ports.router.send(message));
-  }
-
-  answer({ caller }: Delivery, answer: keyof typeof ANSWERS): void {
-    if (caller !== undefined) this.send('', caller, ANSWERS[answer]);
-  }
-
-  refuse({ caller, envelope }: Delivery, error: Error): void {
-    if (caller === undefined) return;
-    const refusal = refusalOf(envelope, describeFailure(error));
-    this.outbox.whenStored(() => this.ports.router.send(refusal));
+    if (!this.links?.send(message, event.type)) this.#sendWhenStored(message);
   }
 
   stopInvoke(invoke: Invoke): void {
@@ -238,23 +298,92 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     running?.stop();
   }
 
+  #sendWhenStored(message: Outgoing): void {
+    if (this.outbox.isEmpty) this.ports.router.send(message);
+    else this.outbox.whenStored(() => this.ports.router.send(message));
+  }
+
+  #onTimer(name: string): void {
+    if (this.links?.onTimer(name) || this.host.isClosing()) return;
+    if (name !== BACKLOG_TIMER) {
+      this.fireTimer(name);
+      return;
+    }
+    const timers = [...this.#waitingTimers];
+    this.#waitingTimers.clear();
+    for (const timer of timers) this.fireTimer(timer);
+  }
+
   #receiveMessage(envelope: Envelope): void {
     if (this.#ignoresServers && envelope.from.includes('@')) return;
-    const { payload, rpc } = envelope;
-    const message = decodeMessage(payload);
-    if (message === undefined) {
+    if (this.links !== undefined && isFrame(envelope.payload)) {
+      this.links.onFrame(envelope);
+      return;
+    }
+    const delivery = deliveryOf(envelope, this.host.names.server);
+    if (delivery === undefined) {
       const problem = `'${this.context.name}' drops the messages from '${envelope.from}'`;
       warnOnce('CONCLAVE_MESSAGE', `${problem}, because they are not events of a system`);
       this.host.addCount?.(ACTOR_COUNTERS.dropped, 1);
-      return;
+    } else if (delivery.caller === undefined) this.#reportDrop(delivery, this.#pass(delivery));
+    else if (this.links?.isFull && delivery.kind !== 'remove') {
+      this.#sendWhenStored(refusalOf(envelope, describeFailure(backlogError()), 'full'));
+    } else this.#answer(envelope, delivery, this.#pass(delivery));
+  }
+
+  #answer(envelope: Envelope, { kind, caller }: Delivery, rejection: Rejection | undefined): void {
+    if (rejection !== undefined && rejection.reason !== 'finished') {
+      this.#sendWhenStored(refusalOf(envelope, describeFailure(rejection.error)));
+    } else if (rejection !== undefined || kind !== 'event') {
+      const answer = rejection === undefined ? ANSWERS.handled : ANSWERS.finished;
+      this.#sendWhenStored(outgoing(this.host.names, { from: '', to: caller as Address }, answer));
     }
-    const { kind, event, isStrict, mayCreate } = message;
-    const route = routeOf(payload);
-    const from = senderAddress(envelope, route);
-    if (from.includes('@')) visitObjects(event, markServer);
-    const caller = rpc === 'request' ? replyAddress(envelope, this.host.names.server) : undefined;
-    const to = route?.to ?? envelope.to;
-    this.deliver({ kind, event, isStrict, mayCreate, envelope, from, to, caller });
+  }
+
+  #reportDrop({ event, from }: Delivery, rejection: Rejection | undefined): void {
+    if (rejection === undefined || rejection.reason === 'finished' || rejection.isReported) return;
+    this.host.addCount?.(ACTOR_COUNTERS.dropped, 1);
+    this.host.reportDrop(`dropped '${event.type}' from '${from}': ${rejection.error.message}`);
+  }
+
+  #pass(delivery: Delivery): Rejection | undefined {
+    if (delivery.from.includes('@')) visitObjects(delivery.event, markServer);
+    return this.deliver(delivery);
+  }
+
+  #passKept(message: KeptMessage, { mayCreate }: { mayCreate: boolean }): Rejection | undefined {
+    const { to, flags } = message;
+    const delivery = linkedDeliveryOf(message, { flags, mayCreate });
+    const type = delivery?.event.type ?? '';
+    const isOutdated = flags & EXPECTED && !this.host.links?.drivers.get(to)?.handles(type);
+    if (delivery === undefined || isOutdated) {
+      const problem = `since a deploy, no state of '${delivery?.to ?? to}' handles '${type}'`;
+      return { reason: 'ignored', error: new ConclaveError('EVENT_IGNORED', problem) };
+    }
+    return this.#pass(delivery);
+  }
+
+  #linkDriver(host: LinkHost): LinkDriver {
+    const { ports, outbox } = this;
+    return {
+      name: this.context.name,
+      names: this.host.names,
+      host,
+      outbox,
+      setRow: (key, value) => {
+        outbox.holdBack();
+        this.log.set(key, value);
+      },
+      send: (to, payload) => ports.router.send({ to, kind: 'custom', payload }),
+      post: (work) => this.post('links', '', work),
+      setTimer: (name, micros) => ports.timers.set(name, micros),
+      unixMs: () => this.host.unixMs(),
+      monotonicMs: () => this.host.monotonicMs(),
+      deliver: (message, options) => this.#passKept(message, options),
+      exists: (receiver) => this.exists(receiver),
+      isTurnOver: () => this.#isTurnOver(),
+      hasCrashed: () => this.hasCrashed,
+    };
   }
 
   /**
@@ -272,7 +401,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       });
     }
     this.#isDraining = true;
-    return waits || !this.outbox.isEmpty;
+    return this.links?.drain() || waits || !this.outbox.isEmpty;
   }
 }
 

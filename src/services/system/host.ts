@@ -7,6 +7,8 @@ import type { Failure } from '../../runtime/host/failure.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { MemberTimers } from './families/member-timers.js';
+import type { StoredLetter } from './links/dead-letters.js';
+import type { LinkHost } from './links/link-host.js';
 import type { Step, StepperHost } from './stepping/stepper.js';
 import type { ActorState, Invoke, Outcome } from './storage/records.js';
 
@@ -66,12 +68,22 @@ export interface ActorQueries {
   /** Returns the records of this moment, and holds back all effects of steps until `release`. */
   capture(): Iterator<LogRecord>;
   release(): void;
+  listLetters(answer: (letters: readonly StoredLetter[]) => void): void;
+  /** Retries or discards a dead letter. Passes the error if the letter stays, or does not exist. */
+  repairLetter(action: 'retry' | 'discard', number: number, answer: (error?: Error) => void): void;
+  /** Called when another named actor or partition has restarted. */
+  onRestart(name: Address): void;
 }
 
 /** In each method, `name` is the name of the actor or the address of the member. */
 export interface MachineHost extends StepperHost {
   /** Counts the exceptions of a named actor. Undefined if the host never gives up on one. */
   readonly supervisor: Supervisor | undefined;
+  /**
+   * A user's simulation has none. Its drivers send plain messages, and it has an ideal queue for
+   * each reliable link.
+   */
+  readonly links?: LinkHost;
   /** The application has set a supervision policy, toward which every exception counts. */
   readonly countsEveryException: boolean;
   /** The time in milliseconds on the supervisor's clock. */

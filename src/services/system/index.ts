@@ -28,6 +28,8 @@ export {
 export type { SystemMigrate } from './deploys/migration.js';
 export { keyOf, member, peer, sender, senderOf } from './messaging/peers.js';
 export type {
+  DeadLetter,
+  DeadLetterCalls,
   FamilyRef,
   ListedMember,
   MachineRef,

@@ -11,13 +11,14 @@ import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot, AnyStateNode } 
 import { copyData } from '../../../actors/copy-data.js';
 import type { StepListener } from '../../../actors/define-actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
-import type { Address, Envelope, Micros } from '../../../actors/ports.js';
+import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { catalogOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemFamily } from './define.js';
 import type { MachineHost, PublishedState, RunningInvoke } from './host.js';
-import { assertEvent, plainEvent, type SystemMessage } from './messaging/messages.js';
+import type { Delivery } from './messaging/delivery.js';
+import { assertEvent, plainEvent, type Rejection } from './messaging/messages.js';
 import { hideSender, withSender } from './messaging/peers.js';
 import type { Outbox } from './outbox.js';
 import { type IdleStage, STOPPED, type Stage } from './stages.js';
@@ -50,16 +51,6 @@ export interface StepFailure {
   readonly isFinal?: boolean;
 }
 
-/** A decoded message. */
-export interface Delivery extends SystemMessage {
-  readonly envelope: Envelope;
-  /** The two ends as the machines name them. */
-  readonly from: Address;
-  readonly to: Address;
-  /** The `replyAddress`, if the message is a call. */
-  readonly caller: Address | undefined;
-}
-
 /** The router's actor that runs an instance; see `driver.ts`. */
 export interface InstanceDriver {
   readonly spec: SystemFamily;
@@ -73,10 +64,7 @@ export interface InstanceDriver {
   post(port: string, label: string, work: () => void): void;
   /** Like `post`, for a late event, which one of the invokes `sources` may have sent. */
   postEvent(work: () => void, sources: Iterable<Invoke>): void;
-  send(from: Address, to: Address, payload: Uint8Array): void;
-  answer(delivery: Delivery, answer: 'handled' | 'finished'): void;
-  /** Makes a call reject with the error. */
-  refuse(delivery: Delivery, error: Error): void;
+  send(from: Address, message: Extract<Effect, { type: 'send' }>): void;
   stopInvoke(invoke: Invoke): void;
   /** Receives each step of an instance, before its effects. */
   observe(instance: MachineInstance, ...step: Parameters<StepListener>): void;
@@ -198,17 +186,26 @@ export class MachineInstance {
     this.#stage = next;
   }
 
-  receive(delivery: Delivery): void {
+  /** Returns undefined if the machine has handled the message. */
+  receive(delivery: Delivery): Rejection | undefined {
     const { kind, event, from, caller, isStrict } = delivery;
-    const isAwaited = kind === 'awaited';
-    if (this.snapshot?.status !== 'active') this.#driver.answer(delivery, 'finished');
-    else if (this.#handle(withSender(event, isAwaited ? from : (caller ?? from)), delivery)) {
-      if (isStrict && !this.#stepper?.hasTakenTransition) {
-        const state = `in the state '${leavesOf(this.snapshot.value).join(', ')}'`;
-        const message = `'${this.name}' takes no transition for '${event.type}' ${state}`;
-        this.#driver.refuse(delivery, new ConclaveError('EVENT_IGNORED', message));
-      } else if (isAwaited) this.#driver.answer(delivery, 'handled');
+    const { type } = event;
+    if (this.snapshot?.status !== 'active') {
+      const message = `'${type}' reached '${this.name}' in its final state`;
+      return { reason: 'finished', error: new ConclaveError('FINISHED', message) };
     }
+    const sender = kind === 'awaited' ? from : (caller ?? from);
+    const failure = this.#handle(withSender(event, sender), delivery);
+    if (failure !== undefined) {
+      const { error: cause } = failure;
+      const message = `the event '${type}' threw in '${this.name}': ${messageOf(cause)}`;
+      const error = new ConclaveError('STEP_FAILED', message, { cause });
+      return { reason: 'threw', error, isReported: true };
+    }
+    if (!isStrict || this.#stepper?.hasTakenTransition) return undefined;
+    const state = `in the state '${leavesOf(this.snapshot.value).join(', ')}'`;
+    const message = `'${this.name}' takes no transition for '${type}' ${state}`;
+    return { reason: 'ignored', error: new ConclaveError('EVENT_IGNORED', message) };
   }
 
   fireTimer(name: string): void {
@@ -230,25 +227,22 @@ export class MachineInstance {
     this.#crashOn(failure);
   }
 
-  /** Handles a message, or an event from a callback. Returns false if its step has failed. */
-  #handle(event: AnyEventObject, delivery?: Delivery): boolean {
+  /** Handles a message, or an event from a callback. */
+  #handle(event: AnyEventObject, delivery?: Delivery): StepFailure | undefined {
     const driver = this.#driver;
     const { type } = event;
     const failure = this.#step(event);
-    if (failure === undefined) return true;
+    if (failure === undefined) return undefined;
     const { error } = failure;
-    const threw = `the event '${type}'${delivery ? ` from '${delivery.from}'` : ''} threw`;
-    if (delivery !== undefined) {
-      const message = `the event '${type}' threw in '${this.name}': ${messageOf(error)}`;
-      driver.refuse(delivery, new ConclaveError('STEP_FAILED', message, { cause: error }));
-    }
     if (driver.host.countsEveryException && !driver.survives(this, error)) {
       this.#crashOn({ error, isFinal: true });
-      return false;
+      return failure;
     }
-    driver.host.reportException(this.name, `${threw}, and is dropped`, error);
+    const threw = `the event '${type}'${delivery ? ` from '${delivery.from}'` : ''} threw`;
+    const fate = delivery?.linkFlags === undefined ? 'is dropped' : 'is a dead letter';
+    driver.host.reportException(this.name, `${threw}, and ${fate}`, error);
     if (driver.spec.persist) this.#undoChangesInPlace();
-    return false;
+    return failure;
   }
 
   #crashOn(failure: StepFailure | undefined): void {
@@ -368,7 +362,7 @@ export class MachineInstance {
   #performEffect(effect: Effect): void {
     const driver = this.#driver;
     if (effect.type === 'microstep') return;
-    if (effect.type === 'send') driver.send(this.name, effect.to, effect.payload);
+    if (effect.type === 'send') driver.send(this.name, effect);
     else if (effect.type === 'setTimer') driver.setTimer(this, effect.name, effect.micros);
     else if (effect.type === 'cancelTimer') driver.cancelTimer(this, effect.name);
     else if (effect.type === 'emit') {

@@ -1,5 +1,5 @@
 /**
- * Runs a named actor: one machine, whose log needs only its last record. A crash ends the router's
+ * Runs a named actor: one machine, whose state is one row of its log. A crash ends the router's
  * actor, which the system's supervisor then restarts.
  */
 import type { StepListener } from '../../../actors/define-actor.js';
@@ -7,12 +7,12 @@ import type { Address, Input, Micros } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import type { SystemActor } from './define.js';
 import { type DriverParts, driverBinding, MachineDriver } from './driver.js';
-import type { InstanceReport, LogRecord, MachineHost } from './host.js';
-import { type Delivery, MachineInstance, type StepFailure } from './instance.js';
+import type { InstanceReport, MachineHost } from './host.js';
+import { MachineInstance, type StepFailure } from './instance.js';
+import type { Delivery } from './messaging/delivery.js';
+import type { Rejection } from './messaging/messages.js';
 import { decodeRecord } from './storage/records.js';
-
-/** The log may delete older records after this many bytes. Each such request can cost a sync. */
-const FORGET_BYTES = 256 * 1024;
+import { RowLog } from './storage/row-log.js';
 
 /** `load` may replace the stored record at each start. */
 export function machineBinding(
@@ -23,25 +23,10 @@ export function machineBinding(
   return driverBinding(spec, hostOf, (parts) => new MachineActor(parts, load));
 }
 
-/** The record from which the actor continues. Undefined if it starts afresh. */
-export function lastRecordOf(
-  { persist }: SystemActor,
-  records: Iterable<Uint8Array>,
-): Uint8Array | undefined {
-  let last: Uint8Array | undefined;
-  // The log may reuse the memory of a record.
-  if (persist) for (const record of records) last = new Uint8Array(record);
-  return last;
-}
-
 class MachineActor extends MachineDriver {
   readonly #instance = new MachineInstance(this.context.name, this);
   /** The deadline of each pending timer. */
   readonly #deadlines = new Map<string, Micros>();
-  #hasChanged = false;
-  #token = 0;
-  /** It starts at the limit, so that the records of earlier incarnations are forgotten at once. */
-  #bytesSinceForget = FORGET_BYTES;
   readonly #load: (record: Uint8Array) => Uint8Array;
   readonly #start = { isRetry: this.host.supervisor?.wasReset === true };
 
@@ -52,13 +37,15 @@ class MachineActor extends MachineDriver {
 
   start(records: Iterable<Uint8Array>, now: Micros): void {
     this.now = now;
-    const record = lastRecordOf(this.spec, records);
+    this.open(new RowLog(this.context.name, 'actor', this.spec.persist ? records : []));
+    const [[, record] = []] = this.log.records();
     const stored = record && decodeRecord(this.#load(record), this.spec.machine);
     const failure = this.#instance.start(stored);
     if (failure !== undefined) throw failure.error;
     if (this.host.onDeployed) this.outbox.whenStored(this.host.onDeployed);
     // A failure of the recovery is an ordinary crash. In the boot, it would refuse the whole start.
     if (this.#instance.stage.name === 'recovering') this.post('recovery', '', () => {});
+    this.write();
   }
 
   override receive(inputs: readonly Input[], now: Micros): number {
@@ -76,13 +63,14 @@ class MachineActor extends MachineDriver {
   }
 
   observe(_: MachineInstance, ...step: Parameters<StepListener>): void {
-    // The first write precedes the first step's effects, so a simulated crash cannot prevent it.
-    if (step[0] === undefined) this.write();
+    // In a user's simulation, the first write precedes the first step's effects, so that no crash
+    // can prevent it. With links, the step's messages must be a part of that write.
+    if (step[0] === undefined && this.links === undefined) this.write();
     this.onStep(...step);
   }
 
-  store(): void {
-    this.#hasChanged = true;
+  store({ name, record }: MachineInstance): void {
+    this.log.set(name, record);
   }
 
   headerBytes(): number {
@@ -120,32 +108,25 @@ class MachineActor extends MachineDriver {
     return this.#deadlines.get(timer);
   }
 
-  protected liveRecords(): Iterator<LogRecord> {
-    const { record } = this.#instance;
-    return (record === undefined ? [] : [[record]]).values();
+  protected exists(): boolean {
+    return true;
   }
 
-  protected deliver(delivery: Delivery): void {
-    this.#instance.receive(delivery);
+  protected deliver(delivery: Delivery): Rejection | undefined {
+    return this.#instance.receive(delivery);
   }
 
   protected fireTimer(name: string): void {
+    // A step may have cancelled the timer while it waited.
+    if (!this.#deadlines.has(name) || this.postpones(name)) return;
     this.#deadlines.delete(name);
     this.#instance.fireTimer(name);
   }
 
-  protected write(): void {
-    const { record } = this.#instance;
-    if (!this.#hasChanged || record === undefined) return;
-    this.#hasChanged = false;
-    this.#bytesSinceForget += record.length;
-    this.outbox.written(++this.#token);
-    this.ports.storage.write(record, this.#token);
-  }
-
-  protected synced(upTo: number): void {
-    if (this.#bytesSinceForget < FORGET_BYTES) return;
-    this.#bytesSinceForget = 0;
-    this.ports.storage.forget(upTo);
+  /** The log has few rows, so a compaction needs no turns of its own. */
+  protected override write(): void {
+    const hasChanges = this.outbox.unwritten !== undefined;
+    super.write();
+    if (hasChanges) this.log.compact(this.ports.storage);
   }
 }

@@ -127,6 +127,43 @@ export interface SystemBackup {
   readonly pausedMs: number;
 }
 
+/**
+ * A message between two persistent actors that its receiver could not handle.
+ *
+ * @example
+ * const describe = ({ receiver, error }: DeadLetter) => `${receiver}: ${error.message}`;
+ */
+export interface DeadLetter {
+  readonly id: string;
+  /** The name of an actor, or the address of a member. */
+  readonly sender: string;
+  readonly receiver: string;
+  readonly event: AnyEventObject;
+  /** Why the message became a dead letter. If its step threw, `cause` is the exception. */
+  readonly error: Error;
+  readonly createdAt: Date;
+}
+
+/**
+ * The dead letters of a system. They are stored until the application retries or discards them.
+ *
+ * @example
+ * const discardAll = async (letters: DeadLetterCalls) => {
+ *   for (const { id } of await letters.list()) await letters.discard(id);
+ * };
+ */
+export interface DeadLetterCalls {
+  /** Lists the letters, oldest first. */
+  list(options?: CallOptions): Promise<DeadLetter[]>;
+  /**
+   * Passes the event to its receiver again, out of order, and deletes the letter. Rejects, and
+   * keeps the letter, if the step throws again, or the receiver has finished or is gone.
+   */
+  retry(id: string, options?: CallOptions): Promise<void>;
+  /** Deletes the letter. Rejects with `NOT_FOUND` if it does not exist. */
+  discard(id: string, options?: CallOptions): Promise<void>;
+}
+
 export interface CloseOptions {
   /** The longest wait for the actors. Default 2,000, or up to 10,000 while promises run. */
   readonly drainMs?: number;
@@ -240,6 +277,7 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
   readonly families: {
     readonly [Name in keyof FamiliesOf<S>]: FamilyRef<MachineOf<FamiliesOf<S>[Name]>>;
   };
+  readonly deadLetters: DeadLetterCalls;
   /** The lower level, for `pause`, `stats` and `visualize`. */
   readonly actorSystem: ActorSystem;
   /** Returns a reference to the actor `NAME@SERVER`, or with a key, to a member of that family. */

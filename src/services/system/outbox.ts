@@ -31,6 +31,8 @@ export class Outbox {
   written(token: number): void {
     if (this.unwritten !== undefined) this.#unsynced.push({ token, releases: this.unwritten });
     this.unwritten = undefined;
+    // The turn has held its effects back, but has changed no row after all.
+    if (token <= this.#syncedUpTo) this.synced();
   }
 
   /** Releases the effects of the writes up to this token. */

@@ -21,6 +21,7 @@ import {
   type HostedSystem,
   healthMonitorOf,
   reportExit,
+  reportRestart,
 } from './application/application.js';
 import { type BackupSource, Backups } from './application/backup.js';
 import type { HealthMonitor } from './application/health.js';
@@ -89,11 +90,14 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
       input.mailboxes.loads[input.mailboxes.index] = EXITED_LOAD;
     // The new thread is reachable only after this call has returned.
     if (event.type === 'spawned') queueMicrotask(() => reader?.open(system.channel(event.actor)));
+    if (event.type === 'spawned' && event.incarnation > 1) {
+      queueMicrotask(() => reportRestart(placements, event.actor));
+    }
     if (event.type === 'exited' && reader) reportExit(reader, event);
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   if (typeof options.dataDir === 'string') adoptBackup(resolve(options.dataDir));
-  const readers = persistentOf(definition, placements);
+  const readers = persistentOf(placements);
   let skipped: readonly string[] = [];
   const system = await ActorSystem.start({
     ...Object.fromEntries(Object.entries(options).filter(([name]) => name in SYSTEM_OPTIONS)),
@@ -107,8 +111,8 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   try {
     const counters = sharedCounters(SYSTEM_COUNTERS.length);
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir);
-    monitor = healthMonitorOf(system.network, placements);
     const names = threadNames(definition, system.addressOf(''));
+    monitor = healthMonitorOf(system.network, placements, names);
     const backups = new Backups({ system, dataDir, readers });
     const opened = { definition, system, names, placements, monitor, backups, counters };
     const running = runningSystem(opened);
@@ -132,12 +136,8 @@ function urlOf(module: SystemOptions['module']): string {
 }
 
 /** The readers of the persistent actors and partitions. */
-function persistentOf(
-  { actors, families }: SystemDefinition,
-  placements: OpenSystem['placements'],
-): BackupSource['readers'] {
-  const specs = { ...actors, ...families };
-  const persistent = [...placements].filter(([, { input }]) => specs[input.name]?.persist);
+function persistentOf(placements: OpenSystem['placements']): BackupSource['readers'] {
+  const persistent = [...placements].filter(([, { persists }]) => persists);
   return new Map(persistent.map(([name, { reader }]) => [name, reader]));
 }
 

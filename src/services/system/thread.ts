@@ -1,5 +1,6 @@
 /** The module that each thread of a system runs. It hosts named actors and partitions. */
 import { getOrAdd } from '../../../actors/get-or-add.js';
+import type { Address } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import {
   MISSING_FIELDS_EVENT,
@@ -22,9 +23,11 @@ import {
   unloadableError,
 } from './families/stored-members.js';
 import type { PartitionHost } from './host.js';
+import { type LocalDriver, localDriversOf } from './links/link-host.js';
 import { requireSystem } from './load.js';
-import { lastRecordOf, machineBinding } from './machine-actor.js';
+import { machineBinding } from './machine-actor.js';
 import { type SystemNames, threadNames } from './messaging/addresses.js';
+import { liveRows, recordsOf } from './storage/rows.js';
 import { MailboxLoads } from './threads/mailbox-loads.js';
 import {
   FAMILY_COUNTERS,
@@ -42,6 +45,7 @@ const ACTOR_SEGMENT_SIZES = { firstBytes: 16 * 1024, maxBytes: 32 * 1024 * 1024 
 interface LoadedSystem {
   readonly system: SystemDefinition;
   readonly names: SystemNames;
+  readonly drivers: ReadonlyMap<Address, LocalDriver>;
   readonly loads: MailboxLoads;
   readonly rejections: UnhandledRejections;
   /** Resolves when no actor of the system is loading. */
@@ -81,13 +85,14 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   return {
     ...machineBinding(spec, hostOf),
     storesNothing: !spec.persist,
-    neededRecords: 'last',
+    logOwner: 'actor',
     segmentSizes: ACTOR_SEGMENT_SIZES,
     beforeBoot: async (records) => {
-      const last = lastRecordOf(spec, records);
-      const accepted = last === undefined ? [] : [loader.loadActor(name, last)];
+      const rows = liveRows(name, spec.persist ? records : []);
+      const state = rows.get(name);
+      if (state !== undefined) rows.set(name, loader.loadActor(name, state));
       await waitForOthers();
-      return accepted;
+      return Array.from(recordsOf(name, rows), (parts) => Buffer.concat(parts));
     },
   };
 }
@@ -100,7 +105,8 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
   const rejections = new UnhandledRejections();
   const system = requireSystem(await loadModule(input.module));
   const names = threadNames(system, input.server);
-  return { system, names, rejections, loads: new MailboxLoads(input.mailboxes.loads, names) };
+  const loads = new MailboxLoads(input.mailboxes.loads, names);
+  return { system, names, drivers: localDriversOf(system, names), rejections, loads };
 }
 
 function partitionOnThread(
@@ -121,7 +127,7 @@ function partitionOnThread(
   return {
     ...partitionBinding(spec, warnedHostOf, () => stored.pop() as StoredMembers),
     storesNothing: !spec.persist,
-    neededRecords: 'all',
+    logOwner: 'partition',
     beforeBoot: async (records) => {
       const members = loadMembers(name, loader, records);
       const unloadable = members.misfits.length;

@@ -13,8 +13,8 @@ import { loadMembers, type StoredMembers } from '../../services/system/families/
 import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import type { SystemNames } from '../../services/system/messaging/addresses.js';
-import { decodeMemberRecord } from '../../services/system/storage/member-log.js';
 import { decodeRecord, readRecord } from '../../services/system/storage/records.js';
+import { type Row, WriteReader } from '../../services/system/storage/rows.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
 import { Application } from './application.js';
@@ -137,16 +137,21 @@ export class SimulatedSystem {
     const { disk } = this.#sim.actorNames().includes(name)
       ? this.#sim.actor(name).startWith(wrapped, options)
       : this.#sim.spawn(name, wrapped, options);
-    disk.watch((bytes) => {
-      if (this.#isReplaced) return;
-      const [instance, record] = isFamily ? decodeMemberRecord(name, bytes) : [name, bytes];
-      if (record.length === 0) return this.#noteRemoval(instance);
+    const onStored = ([instance, record]: Row): void => {
+      if (record.length === 0) {
+        this.#noteRemoval(instance);
+        return;
+      }
       this.#storedBytes += record.length;
       const { snapshot } = decodeRecord(record, machine);
       this.linearizability?.onStored(instance, snapshot);
       this.checks.show(instance, snapshot);
       // Other steps may have run since this one, while it waited for the disk.
       this.#check({ instance, snapshot });
+    };
+    const writes = new WriteReader(name);
+    disk.watch((bytes) => {
+      if (!this.#isReplaced) for (const row of writes.add(bytes)) onStored(row);
     });
   }
 

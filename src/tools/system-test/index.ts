@@ -96,6 +96,7 @@ export function testSystem<S extends SystemDefinition>(
     ...calls.tracked({ ...application, advance }),
     actors: trackedAll(application.actors),
     families: trackedAll(application.families),
+    deadLetters: calls.tracked(application.deadLetters),
     close,
     [Symbol.asyncDispose]: () => close(),
   } as TestSystem<S>;

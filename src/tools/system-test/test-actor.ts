@@ -16,6 +16,7 @@ import { StateLoader } from '../../services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../services/system/families/partition.js';
 import { loadMembers, type StoredMembers } from '../../services/system/families/stored-members.js';
 import type { PartitionHost } from '../../services/system/host.js';
+import type { LinkHost } from '../../services/system/links/link-host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import type { SystemNames } from '../../services/system/messaging/addresses.js';
 import { sharedCounters } from '../../services/system/threads/feed.js';
@@ -33,6 +34,7 @@ export interface TestActorParts {
   readonly spec: SystemActor;
   readonly input: HostInput;
   readonly names: SystemNames;
+  readonly drivers: LinkHost['drivers'];
   readonly log: MemoryLog;
   readonly reader: SnapshotReader;
   readonly scheduler: Scheduler;
@@ -149,15 +151,16 @@ export class TestActor {
   }
 
   #hostOf(context: PortContext): PartitionHost {
-    const { spec, input, names, scheduler, monitor, stubs } = this.#parts;
+    const { spec, input, names, drivers, scheduler, monitor, stubs } = this.#parts;
     // With a counter that never changes, the reporter does not poll the port.
     const feed = { ...input.feed, requested: sharedCounters() };
-    const host = threadHost(spec, { names }, { ...input, feed }, context);
+    const host = threadHost(spec, { names, drivers }, { ...input, feed }, context);
     const random = stream(context.incarnation, `machine ${context.name}`);
     const withGlobals = monitor.globalsOf(context.name, random);
     const timers = { ...context, after: scheduler.after } as SimPortContext;
     return {
       ...host,
+      links: { ...(host.links as LinkHost), probes: false },
       monotonicMs: () => scheduler.now() / 1000,
       unixMs: scheduler.unixMs,
       run: (name, step, event) => {

@@ -1,7 +1,8 @@
 /** Stands in for the `ActorSystem`: it routes messages, and starts, kills and supervises actors. */
+import { concatenate } from '../../../actors/codec/bytes.js';
 import type { Address, Envelope, Outgoing } from '../../../actors/ports.js';
 import type { ThreadDeath } from '../../runtime/host/actor-thread.js';
-import { OVERFLOW_EVENT } from '../../runtime/host/control-protocol.js';
+import { DEAD_LETTER_EVENT, OVERFLOW_EVENT } from '../../runtime/host/control-protocol.js';
 import { Endpoint } from '../../runtime/host/endpoint.js';
 import { MemoryLog } from '../../runtime/storage/log/memory-log.js';
 import { type Abortable, abortableCall } from '../../runtime/support/aborted.js';
@@ -10,13 +11,15 @@ import {
   type HostedSystem,
   healthMonitorOf,
   reportExit,
+  reportRestart,
   type SystemHost,
 } from '../../services/system/application/application.js';
 import { type Placement, place } from '../../services/system/application/placement.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
+import { type LocalDriver, localDriversOf } from '../../services/system/links/link-host.js';
 import { threadNames } from '../../services/system/messaging/addresses.js';
 import type { SystemOptions } from '../../services/system/options.js';
-import { splitRecord } from '../../services/system/storage/stored-records.js';
+import { liveRows } from '../../services/system/storage/rows.js';
 import { sharedCounters } from '../../services/system/threads/feed.js';
 import { SYSTEM_COUNTERS } from '../../services/system/threads/thread-host.js';
 import { specsOf } from '../system-sim/families.js';
@@ -35,7 +38,7 @@ interface Slot extends Placement {
   readonly spec: SystemActor;
   log: MemoryLog;
   incarnation: number;
-  /** The number of messages that were sent to it. */
+  /** The number of messages that were sent to it, other than on reliable links. */
   sent: number;
   /** Undefined while the actor is down. */
   actor?: TestActor | undefined;
@@ -51,6 +54,7 @@ export class TestHost implements SystemHost {
   readonly #stubs: TestStubs;
   readonly #options: HostOptions;
   readonly #slots = new Map<Address, Slot>();
+  readonly #drivers: ReadonlyMap<Address, LocalDriver>;
   #endpoint!: Endpoint;
 
   constructor(definition: SystemDefinition, options: HostOptions) {
@@ -60,7 +64,10 @@ export class TestHost implements SystemHost {
     this.#stubs = new TestStubs(this.monitor);
     const placing = { ...options, shareThreads: true, dataDir: '' };
     const placements = place(definition, placing, (placed) => ({
-      readStored: (name) => storedRecordOf(this.#slot(placed), name),
+      readStored: () => {
+        const { input, log } = this.#slot(placed);
+        return liveRows(input.name, log.survivors().records);
+      },
       unixMs: scheduler.unixMs,
       setTimer: (ms, expire) => scheduler.after(ms * 1000, expire),
     }));
@@ -70,10 +77,18 @@ export class TestHost implements SystemHost {
       const log = new MemoryLog();
       this.#slots.set(name, { ...placement, name, spec, log, incarnation: 0, sent: 0 });
     }
-    const totalsInto = (name: Address) => ({ ...NO_TRAFFIC, sent: this.#slot(name).sent });
-    const monitor = healthMonitorOf({ counters: () => NO_TRAFFIC, totalsInto }, placements);
-    const counters = sharedCounters(SYSTEM_COUNTERS.length);
     const names = threadNames(definition, '');
+    this.#drivers = localDriversOf(definition, names);
+    const totalsExcept = (_: unknown, to: Address) => ({
+      ...NO_TRAFFIC,
+      sent: this.#slot(to).sent,
+    });
+    const monitor = healthMonitorOf(
+      { counters: () => NO_TRAFFIC, totalsExcept },
+      placements,
+      names,
+    );
+    const counters = sharedCounters(SYSTEM_COUNTERS.length);
     this.hosted = { system: this, names, placements, monitor, counters };
   }
 
@@ -139,10 +154,12 @@ export class TestHost implements SystemHost {
 
   /** Counts a message as sent, and returns the task that delivers it. */
   #deliveryOf(from: Address, { rpc = 'none', correlation = 0, ...message }: Outgoing): () => void {
-    const envelope = { ...message, from, rpc, correlation, incarnation: 1 } as Envelope;
+    const payload =
+      message.payload instanceof Uint8Array ? message.payload : concatenate(message.payload);
+    const envelope = { ...message, payload, from, rpc, correlation, incarnation: 1 } as Envelope;
     const slot = this.#slots.get(envelope.to);
     if (slot === undefined) return () => this.#endpoint.deliver(envelope);
-    slot.sent++;
+    if (![from, slot.name].every((it) => this.#drivers.get(it)?.isReliable)) slot.sent++;
     return () => slot.actor?.turn([{ type: 'message', envelope }]);
   }
 
@@ -156,6 +173,7 @@ export class TestHost implements SystemHost {
       name,
       spec,
       names,
+      drivers: this.#drivers,
       incarnation: ++slot.incarnation,
       input: { ...input, system: counters, supervision: this.#options.supervision },
       log: slot.log,
@@ -168,12 +186,14 @@ export class TestHost implements SystemHost {
         const at = scheduler.now();
         monitor.onEvent({ type: 'log', actor: name, at, level, event, message, fields });
         // Exceptions reach the test as rejections instead.
-        if (event === OVERFLOW_EVENT) console.error(`conclave: actor '${name}': ${message}`);
+        if (event === OVERFLOW_EVENT || event === DEAD_LETTER_EVENT)
+          console.error(`conclave: actor '${name}': ${message}`);
       },
       onCrash: (error) => this.#crashed(slot, error),
     });
     monitor.onEvent({ type: 'spawned', actor: name, incarnation: slot.incarnation });
     slot.actor.start();
+    if (slot.incarnation > 1) reportRestart(this.hosted.placements, name);
   }
 
   #bootForCaller(slot: Slot): void {
@@ -231,11 +251,4 @@ export class TestHost implements SystemHost {
   #stopAll(): void {
     for (const slot of this.#slots.values()) this.#stop(slot);
   }
-}
-
-function storedRecordOf({ log, input }: Slot, name: Address): Uint8Array | undefined {
-  const records = Array.from(log.survivors().records, (it) => splitRecord(input.name, it));
-  const [, record] = records.findLast(([it]) => it === name) ?? [];
-  // An empty record stands for the removal of a member.
-  return record?.length ? record : undefined;
 }

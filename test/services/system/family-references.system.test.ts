@@ -113,7 +113,7 @@ test('families: a member fails alone, but an uncaught exception restarts the thr
   t.equal((await order.get('b').getSnapshot(FOREVER)).context.total, 1);
 });
 
-test('families: past the limit, a call rejects and a message is dropped with a report', async (t) => {
+test('families: past the limit, a call rejects and a message is a dead letter', async (t) => {
   const system = await starterOf(t, { app: ordersWith('open', 'membersMax: 10') })('app', {
     threads: 2,
   });
@@ -131,7 +131,7 @@ test('families: past the limit, a call rejects and a message is dropped with a r
     .get(first.key)
     .send({ type: 'pass', family: 'order', key: 'new', as: 'add' }, FOREVER);
   await until(() => system.logs().length > 0);
-  t.match(system.logs(), [/dropped 'add' from 'order#.*'order#new'.*has 10 members/]);
+  t.match(system.logs(), [/keeps 'add' from 'order#.*'order#new'.*has 10 members/]);
   await order.remove(second.key, FOREVER);
   await order.get('new').send(add, FOREVER);
 });

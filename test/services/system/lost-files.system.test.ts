@@ -289,8 +289,10 @@ test('a family without members, or whose folders are deleted, may leave the modu
 test('a directory with all its state starts', async (t) => {
   const { bank, dataDir, start, countsAfterStart } = await filled(t);
   await bank.close();
-  remove(segmentsOf(dataDir, 'teller')[0] as string);
-  t.same(await countsAfterStart(), ALL, 'a named actor needs only its last record');
+  const oldest = segmentsOf(dataDir, 'teller')[0] as string;
+  renameSync(oldest, `${dataDir}-segment`);
+  await t.rejects(start(), { cause: { code: 'DATA_MISSING' } }, 'any file may have a message');
+  renameSync(`${dataDir}-segment`, oldest);
   for (const options of [{ threads: 3 }, { fsync: false }, { shareThreads: true }]) {
     t.same(await countsAfterStart(options), ALL, JSON.stringify(options));
   }
@@ -333,7 +335,7 @@ test('a run without fsync that kept the identity may leave an invalid tail', asy
 
 test('an incarnation that has ended deletes no segment', async (t) => {
   const folder = projectWith(t, { '00000001.log': '' });
-  const files = new ActorLogFiles(folder, 'all');
+  const files = new ActorLogFiles(folder, 'partition');
   const removed = new Promise((resolve) => files.removeThen('00000001.log', resolve));
   files.close();
   await removed;
@@ -345,7 +347,7 @@ test('the start mark skips a placeholder, and advances before a blocking deletio
   const folder = join(projectWith(t, {}), 'actors', 'a');
   mkdirSync(folder, { recursive: true });
   for (const [name, text] of Object.entries(segments)) writeFileSync(join(folder, name), text);
-  const files = new ActorLogFiles(folder, 'all');
+  const files = new ActorLogFiles(folder, 'partition');
   files.startRecording('always');
   t.same(startMarksIn(readdirSync(folder)), [2]);
   files.remove('00000002.log');

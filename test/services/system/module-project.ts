@@ -14,9 +14,10 @@ export const FOREVER = { timeoutMs: Infinity };
 export function starterOf(t: Test, modules: Record<string, string>) {
   const files = Object.entries(modules).map(([name, text]) => [`${name}.mjs`, IMPORTS + text]);
   const folder = projectWith(t, Object.fromEntries(files));
-  return async (name: string, options: Partial<SystemOptions> = {}) => {
+  const pathOf = (name: string) => join(folder, `${name}.mjs`);
+  const start = async (name: string, options: Partial<SystemOptions> = {}) => {
     const events: SystemEvent[] = [];
-    const module = join(folder, `${name}.mjs`);
+    const module = pathOf(name);
     const dataDir = join(folder, `data${options.server ?? ''}`);
     const system = await startSystem({
       module,
@@ -30,4 +31,5 @@ export function starterOf(t: Test, modules: Record<string, string>) {
     // biome-ignore lint/suspicious/noExplicitAny: the modules have no types.
     return Object.assign(system, { events, logs }) as any;
   };
+  return Object.assign(start, { pathOf });
 }

@@ -5,7 +5,8 @@
  *   synced end. Unlike a replica's, it is optional and is not synced. After a power failure it may
  *   be missing or behind the log, but never ahead. The next start then misses some losses.
  * - The _start mark_ is an empty file next to the segments. Its name has the number of the oldest
- *   segment that the log needs, or 0 if the log needs only its last record.
+ *   segment that the log needs. Before cluster version 7, a named actor needs only its last record,
+ *   and its mark is 0.
  *
  * At cluster version 6, segments may have been deleted without an update of either file. The mark
  * is named like a temporary file, so such a log has lost its mark too.
@@ -33,8 +34,7 @@ import { NodeFiles } from './node-files.js';
 export const ACTOR_SUFFIX = '.actor';
 const START_MARK = /^segment-(\d{8,15})\.tmp$/;
 
-/** The records from which an actor recovers its state. */
-export type NeededRecords = 'all' | 'last';
+export type LogOwner = 'actor' | 'partition';
 
 /** The numbers of the start marks among these file names. After a crash, the highest counts. */
 export function startMarksIn(names: readonly string[]): number[] {
@@ -47,20 +47,20 @@ export function forgetActorLog(directory: string): void {
 }
 
 export class ActorLogFiles extends NodeFiles {
-  readonly needed: NeededRecords;
+  readonly #owner: LogOwner;
   #isClosed = false;
   #identityFd: number | undefined;
 
-  constructor(directory: string, needed: NeededRecords) {
+  constructor(directory: string, owner: LogOwner) {
     super(directory);
-    this.needed = needed;
+    this.#owner = owner;
   }
 
   /** Accepts the present segments as the whole log. Call it before the log is opened. */
   startRecording(fsync: FsyncPolicy): LogIdentityRecorder {
     // The identity must not outlast the directory, whose entry a log without fsync does not sync.
     if (fsync === 'never') syncDirectory(dirname(this.path));
-    if (this.#mark(this.needed === 'all' ? this.#oldestSegment() : 0)) syncDirectory(this.path);
+    if (this.#mark(this.#oldestSegment())) syncDirectory(this.path);
     const directory = this.path + ACTOR_SUFFIX;
     const path = identityPath(directory);
     return new LogIdentityRecorder(
@@ -82,7 +82,7 @@ export class ActorLogFiles extends NodeFiles {
 
   /** Advances and syncs the mark first, so that a crash never leaves it at a deleted segment. */
   override remove(name: string): void {
-    if (this.needed === 'all') syncDirectory(this.path, () => this.#markAfter(name));
+    syncDirectory(this.path, () => this.#markAfter(name));
     super.remove(name);
   }
 
@@ -92,8 +92,7 @@ export class ActorLogFiles extends NodeFiles {
       if (error === null && !this.#isClosed) super.removeThen(name, done);
       else done(error ?? new Error(`${this.path} was closed during a sync`));
     };
-    if (this.needed === 'last') marked(null);
-    else syncDirectorySoon(this.path, marked, () => this.#markAfter(name));
+    syncDirectorySoon(this.path, marked, () => this.#markAfter(name));
   }
 
   override close(): void {
@@ -108,7 +107,7 @@ export class ActorLogFiles extends NodeFiles {
     try {
       writeFully(this.#identityFd, bytes, 0);
     } finally {
-      if (this.needed === 'last' || this.#isClosed) this.#closeIdentity();
+      if (this.#owner === 'actor' || this.#isClosed) this.#closeIdentity();
     }
   }
 

@@ -7,6 +7,7 @@ import type { ActorSystem } from '../../../runtime/system/actor-system.js';
 import { APPLICATION, memberOf, partitionsOf, type SystemNames } from '../messaging/addresses.js';
 import type { CloseOptions, RunningSystem, ThreadsOnly } from '../options.js';
 import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
+import { deadLetterCalls } from './dead-letter-calls.js';
 import { HealthMonitor, type Traffic } from './health.js';
 import type { Placement } from './placement.js';
 import { References } from './references.js';
@@ -60,6 +61,7 @@ export function applicationOf(opened: HostedSystem): Application {
   const calls: Application['calls'] = {
     actors: Object.fromEntries([...names.actors].map((it) => [it, references.actor(it)])),
     families: Object.fromEntries([...names.families].map((it) => [it, references.family(it)])),
+    deadLetters: deadLetterCalls(placements, (...given) => references.checked(...given)),
     health: () => monitor.health(names.families),
     kill: command('kill'),
     restart: command('restart'),
@@ -72,9 +74,25 @@ export function applicationOf(opened: HostedSystem): Application {
 export function healthMonitorOf(
   network: Traffic,
   placements: HostedSystem['placements'],
+  { reliable }: SystemNames,
 ): HealthMonitor {
-  const counts = [...placements].map(([name, { input }]) => [name, input.counts] as const);
-  return new HealthMonitor(network, counts);
+  const drivers = [...placements].map(([name, { input }]) => {
+    return {
+      name,
+      counters: input.counts,
+      links: input.links,
+      isReliable: reliable.has(input.name),
+    };
+  });
+  return new HealthMonitor(network, drivers);
+}
+
+/** The senders of a restarted actor or partition need not wait for their next probe. */
+export function reportRestart(placements: HostedSystem['placements'], name: Address): void {
+  const { index = -1 } = placements.get(name)?.input.mailboxes ?? {};
+  for (const { reader, input } of placements.values()) {
+    if (input.links.outgoingTo[index]) reader.notifyOfRestart(name);
+  }
 }
 
 /** If the supervisor has given up, the reader rejects all calls until the next restart. */

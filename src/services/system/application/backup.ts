@@ -1,11 +1,11 @@
 /**
  * Backs up a running system.
  *
- * Each persistent actor captures its records, and then holds back its messages, answers and invokes
- * until all others have captured theirs. A step after one capture can therefore not cause a step
- * before another, and the captures are a state that a crash could have left. The log of an actor
- * that is down is read from the disk instead. If an actor starts or ends meanwhile, the backup
- * begins again.
+ * Each persistent actor captures its records, and then holds back its messages, acknowledgments,
+ * answers and invokes until all others have captured theirs. A step after one capture can therefore
+ * not cause a step before another, and the captures are a state that a crash could have left. The
+ * log of an actor that is down is read from the disk instead. If an actor starts or ends meanwhile,
+ * the backup begins again.
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve, sep } from 'node:path';
@@ -23,7 +23,8 @@ import { ownerOf } from '../messaging/addresses.js';
 import type { CallOptions, SystemBackup } from '../options.js';
 import { nextBatch, type RecordBatch } from '../storage/backup-capture.js';
 import { assertUnused, BackupWriter } from '../storage/backup-files.js';
-import { liveRecordsIn } from '../storage/stored-records.js';
+import { recordsOf } from '../storage/rows.js';
+import { liveRowsIn } from '../storage/stored-records.js';
 import { expectedUnusedLogs } from '../storage/unused-state.js';
 import { CALL_OPTIONS, timeoutOf } from './references.js';
 import type { SnapshotReader } from './snapshot-reader.js';
@@ -201,8 +202,8 @@ class Attempt {
       else this.#running.set(name, reader);
     }
     for (const [folder, owner] of folders) {
-      const live = liveRecordsIn(join(this.#dataDir, ACTORS, folder), owner);
-      this.#stored.set(folder, Array.from(live.values(), (record) => [record]).values());
+      const live = liveRowsIn(join(this.#dataDir, ACTORS, folder), owner);
+      this.#stored.set(folder, recordsOf(owner, live));
     }
   }
 

@@ -2,7 +2,8 @@
  * The health of a system's actors. It asks no actor, so it also works while one is blocked or down.
  *
  * The network counts the messages that it accepts for an actor, and the actor counts those that it
- * has finished. The difference is either waiting, or was lost in a crash.
+ * has finished. The difference is either waiting, or was lost in a crash. The frames of reliable
+ * links are left out of those counts, because each sender counts its own waiting messages.
  */
 import type { Address } from '../../../../actors/ports.js';
 import { STEP_FAILED_EVENT } from '../../../runtime/host/control-protocol.js';
@@ -10,6 +11,7 @@ import { describeFailure, type Failure } from '../../../runtime/host/failure.js'
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import type { LinkCounters } from '../../../runtime/router/link-table.js';
 import { ACTOR_COUNTERS } from '../host.js';
+import { type LinkMemory, OWN_CELLS } from '../links/link-host.js';
 import { ownerOf } from '../messaging/addresses.js';
 import { reportedError } from './inspection.js';
 
@@ -27,6 +29,10 @@ export interface ActorHealth {
   readonly status: 'running' | 'restarting' | 'stopped' | 'failed';
   /** The messages that were sent to the actor, and whose steps are not stored yet. */
   readonly waiting: number;
+  /** The messages that it has sent on reliable links, and that have no acknowledgment yet. */
+  readonly outgoing: number;
+  /** The dead letters that it stores now. */
+  readonly deadLetters: number;
   /** The messages that a crash, a downtime, a limit or a network fault has dropped. */
   readonly dropped: number;
   /** The crashes, and the exceptions that the actor has survived. */
@@ -49,10 +55,15 @@ export interface SystemHealth<Actor extends string = string, Family extends stri
 }
 
 /** One actor of the router. */
-interface Account {
+interface MonitoredDriver {
   readonly name: Address;
   /** See `ACTOR_COUNTERS`. */
   readonly counters: Float64Array;
+  readonly links: LinkMemory;
+  readonly isReliable: boolean;
+}
+
+interface Account extends MonitoredDriver {
   status: ActorHealth['status'];
   crashes: number;
   /** The messages that the network has accepted, and that the actor will never finish. */
@@ -64,7 +75,7 @@ type Counts = Pick<LinkCounters, 'sent' | 'duplicated' | 'dropped' | 'refused' |
 /** The part of a `Network` that counts messages. */
 export interface Traffic {
   counters(from: Address, to: Address): Counts;
-  totalsInto(to: Address): Counts;
+  totalsExcept(senders: ReadonlySet<Address>, to: Address): Counts;
 }
 
 export class HealthMonitor {
@@ -72,12 +83,14 @@ export class HealthMonitor {
   readonly #accounts = new Map<Address, Account>();
   /** By the name of the actor or the family. */
   readonly #lastErrors = new Map<string, Error>();
+  readonly #reliable = new Set<Address>();
 
-  /** `counters` has the `ACTOR_COUNTERS` of each named actor and partition. */
-  constructor(network: Traffic, counters: Iterable<readonly [Address, Float64Array]>) {
+  /** `drivers` are the named actors and partitions, in the order of `place`. */
+  constructor(network: Traffic, drivers: readonly MonitoredDriver[]) {
     this.#network = network;
-    for (const [name, own] of counters) {
-      this.#accounts.set(name, { name, counters: own, status: 'running', crashes: 0, lost: 0 });
+    for (const driver of drivers) {
+      this.#accounts.set(driver.name, { ...driver, status: 'running', crashes: 0, lost: 0 });
+      if (driver.isReliable) this.#reliable.add(driver.name);
     }
   }
 
@@ -109,9 +122,13 @@ export class HealthMonitor {
 
   health(families: ReadonlySet<string>): SystemHealth {
     const byOwner = new Map<string, ActorHealth>();
-    for (const account of this.#accounts.values()) {
+    const accounts = [...this.#accounts.values()];
+    const senders = accounts.filter(({ links }) => links.own[OWN_CELLS.outgoing]);
+    for (const [index, account] of accounts.entries()) {
       const owner = ownerOf(account.name);
-      const [own, others] = [this.#healthOf(account), byOwner.get(owner)];
+      const atSenders = senders.reduce((sum, it) => sum + (it.links.outgoingTo[index] ?? 0), 0);
+      const own = this.#healthOf(account, atSenders);
+      const others = byOwner.get(owner);
       byOwner.set(owner, others === undefined ? own : combined(own, others));
     }
     const entries = [...byOwner];
@@ -127,20 +144,23 @@ export class HealthMonitor {
     account.lost = this.#traffic(account).unfinished;
     // The network has also counted the messages that the earlier incarnation had yet to pass on.
     for (const receiver of this.#accounts.values()) {
-      if (receiver === account) continue;
+      if (receiver === account || (account.isReliable && receiver.isReliable)) continue;
       const link = this.#network.counters(account.name, receiver.name);
       receiver.lost += Math.max(0, link.sent + link.duplicated - droppedOn(link) - link.delivered);
     }
   }
 
-  #healthOf(account: Account): ActorHealth {
+  #healthOf(account: Account, waitingAtSenders: number): ActorHealth {
     const { name, counters, status } = account;
+    const { own } = account.links;
     const { unfinished, dropped } = this.#traffic(account);
     // Some messages that were counted as lost may have arrived after all.
     account.lost = status === 'running' ? Math.min(account.lost, unfinished) : unfinished;
     return {
       status,
-      waiting: unfinished - account.lost,
+      waiting: unfinished - account.lost + waitingAtSenders + (own[OWN_CELLS.held] as number),
+      outgoing: own[OWN_CELLS.outgoing] as number,
+      deadLetters: own[OWN_CELLS.deadLetters] as number,
       dropped: dropped + account.lost + (counters[ACTOR_COUNTERS.dropped] as number),
       exceptions: account.crashes + (counters[ACTOR_COUNTERS.exceptions] as number),
       lastError: this.#lastErrors.get(ownerOf(name)),
@@ -148,10 +168,11 @@ export class HealthMonitor {
   }
 
   /** Other threads count meanwhile. In this order of reads, `unfinished` is never too low. */
-  #traffic({ name, counters }: Account): { unfinished: number; dropped: number } {
+  #traffic({ name, counters, isReliable }: Account): { unfinished: number; dropped: number } {
     const finished = counters[ACTOR_COUNTERS.finished] as number;
-    const dropped = droppedOn(this.#network.totalsInto(name));
-    const { sent, duplicated } = this.#network.totalsInto(name);
+    const linked = isReliable ? this.#reliable : new Set<Address>();
+    const dropped = droppedOn(this.#network.totalsExcept(linked, name));
+    const { sent, duplicated } = this.#network.totalsExcept(linked, name);
     return { unfinished: Math.max(0, sent + duplicated - dropped - finished), dropped };
   }
 }
@@ -164,6 +185,8 @@ function combined(a: ActorHealth, b: ActorHealth): ActorHealth {
   return {
     status: STATUSES.find((it) => it === a.status || it === b.status) ?? a.status,
     waiting: a.waiting + b.waiting,
+    outgoing: a.outgoing + b.outgoing,
+    deadLetters: a.deadLetters + b.deadLetters,
     dropped: a.dropped + b.dropped,
     exceptions: a.exceptions + b.exceptions,
     lastError: a.lastError,

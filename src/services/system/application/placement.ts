@@ -10,11 +10,12 @@ import { usage } from '../../../runtime/support/errors.js';
 import { listOf } from '../../../runtime/support/list-of.js';
 import type { SystemActor, SystemDefinition } from '../define.js';
 import { ACTOR_COUNTERS } from '../host.js';
+import { OWN_CELLS, SYSTEM_CELLS } from '../links/link-host.js';
 import { PARTITIONS, partitionName } from '../messaging/addresses.js';
 import type { SystemOptions } from '../options.js';
-import { storedRecordOf } from '../storage/stored-records.js';
+import { liveRowsIn } from '../storage/stored-records.js';
 import { invokesOf } from '../supported.js';
-import { sharedCounters } from '../threads/feed.js';
+import { sharedCounters, sharedNumbers } from '../threads/feed.js';
 import { FAMILY_COUNTERS, type ThreadInput } from '../threads/thread-host.js';
 import { REAL_CLOCK, type ReaderHost, SnapshotReader } from './snapshot-reader.js';
 
@@ -27,6 +28,7 @@ export interface Placement {
   readonly reader: SnapshotReader;
   /** Shares its count with the thread, and with the system's own supervisor. */
   readonly supervisor: Supervisor;
+  readonly persists: boolean;
   /** The index of its shared thread, or undefined if it has a thread of its own. */
   readonly sharedThread: number | undefined;
   readonly input: Pick<
@@ -34,6 +36,7 @@ export interface Placement {
     | 'name'
     | 'feed'
     | 'counts'
+    | 'links'
     | 'mailboxes'
     | 'reportedInvokes'
     | 'crashLog'
@@ -55,6 +58,7 @@ export function place(
     throw usage(`threads must be a whole number from 1, not ${String(threads)}`);
   }
   const loads = sharedCounters(countPlacements(system));
+  const linkCells = sharedCounters(SYSTEM_CELLS.length);
   const placements = new Map<Address, Placement>();
   const reported = new Map<AnyStateMachine, Int32Array>();
   const warned = new Map<string, Int32Array>();
@@ -67,8 +71,7 @@ export function place(
     const onSummary = options.onSummary?.bind(undefined, name);
     const placed = partition === undefined ? name : partitionName(name, partition.index);
     const directory = spec.persist ? actorPath(resolve(dataDir as string), placed) : undefined;
-    const readStored = (it: Address) =>
-      directory === undefined ? undefined : storedRecordOf(directory, name, it);
+    const readStored = () => (directory === undefined ? new Map() : liveRowsIn(directory, name));
     const host = readerHostOf?.(placed) ?? { ...REAL_CLOCK, readStored };
     const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary }, host);
     const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
@@ -76,11 +79,17 @@ export function place(
     placements.set(placed, {
       reader,
       supervisor: new Supervisor(supervision, crashLog),
+      persists: spec.persist === true,
       sharedThread: sharesThread ? tenants++ % threads : undefined,
       input: {
         name,
         feed: reader.counters,
-        counts: new Float64Array(new SharedArrayBuffer(8 * ACTOR_COUNTERS.length)),
+        counts: sharedNumbers(ACTOR_COUNTERS.length),
+        links: {
+          system: linkCells,
+          own: sharedNumbers(OWN_CELLS.length),
+          outgoingTo: sharedCounters(spec.persist ? loads.length : 0),
+        },
         mailboxes: { loads, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>
           sharedCounters(invokesOf(spec.machine).length),

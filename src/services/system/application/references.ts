@@ -17,6 +17,7 @@ import {
   serverOf,
   withoutServer,
 } from '../messaging/addresses.js';
+import { controlOf, encodeControl } from '../messaging/frames.js';
 import {
   decodeMessage,
   encodeMessage,
@@ -56,6 +57,12 @@ export class References {
     this.#names = names;
     this.#placements = placements;
     endpoint.onMessage = (envelope) => {
+      // Another server has messages for an actor, and asks whether it exists.
+      const probe = controlOf(envelope.payload);
+      if (probe?.name && !placements.has(probe.name)) {
+        const payload = encodeControl({ ...probe, kind: 'unknown' });
+        endpoint.send({ to: envelope.from, kind: 'custom', payload });
+      }
       const message = decodeMessage(envelope.payload);
       if (message?.kind !== 'refused') return;
       const { correlation } = message.event as Refusal;
@@ -80,7 +87,7 @@ export class References {
       return reader.waitFor(name, test, options) as Promise<AnyMachineSnapshot>;
     };
     const inspect = async (method: string, options?: CallOptions) => {
-      return reader.inspect('inspect', name, this.#checked(method, options));
+      return reader.inspect('inspect', name, this.checked(method, options));
     };
     // An application may get a reference for each call, and a spread here is slow in V8.
     const { send, ask } = this.remote(name);
@@ -88,12 +95,12 @@ export class References {
       name,
       send,
       ask,
-      getSnapshot: async (options) => read(() => true, this.#checked('getSnapshot', options)),
+      getSnapshot: async (options) => read(() => true, this.checked('getSnapshot', options)),
       inspect: (options) => inspect('inspect', options) as Promise<ActorInspection>,
       timers: async (options) => (await inspect('timers', options))?.timers ?? [],
       subscribe: (listener) => reader.subscribe(name, listener),
       waitFor: async (test, options) => {
-        const checked = this.#checked('waitFor', options, Infinity);
+        const checked = this.checked('waitFor', options, Infinity);
         return read((snapshot) => snapshot !== undefined && test(snapshot), checked);
       },
     };
@@ -141,7 +148,7 @@ export class References {
       },
       list: list as FamilyRef['list'],
       count: async (options) => {
-        const checked = this.#checked('count', options);
+        const checked = this.checked('count', options);
         const counts = partitions.map(({ reader }) => reader.count(name, checked));
         return familyCounts(machine, await Promise.all(counts));
       },
@@ -153,7 +160,7 @@ export class References {
 
   async #retry(name: Address, placed: Address, options?: CallOptions): Promise<AnyMachineSnapshot> {
     const { reader } = this.#placements.get(placed) as Placement;
-    const result = await reader.inspect('retry', name, this.#checked('retry', options));
+    const result = await reader.inspect('retry', name, this.checked('retry', options));
     if (result === undefined) throw new ConclaveError('NOT_FOUND', `'${name}' does not exist`);
     const { snapshot, error: cause } = result;
     if (cause === undefined) return snapshot as AnyMachineSnapshot;
@@ -198,7 +205,8 @@ export class References {
     throw reader?.endReason ?? new ConclaveError('ACTOR_FAILED', message);
   }
 
-  #checked(method: string, options: CallOptions = {}, defaultMs?: number): Required<CallOptions> {
+  /** Throws `USAGE` for a bad option, and `CLOSED` after `close`. */
+  checked(method: string, options: CallOptions = {}, defaultMs?: number): Required<CallOptions> {
     checkCallOptions(method, options, CALL_OPTIONS);
     return this.#limitsOf(method, options, defaultMs);
   }

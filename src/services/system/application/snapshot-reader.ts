@@ -19,11 +19,13 @@ import {
 } from '../../../runtime/support/timers.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import type { MemberFilter, MemberStatus, RunState } from '../host.js';
+import { lettersIn, type StoredLetter } from '../links/dead-letters.js';
 import { memberOf } from '../messaging/addresses.js';
 import { decodeMessage, type SystemMessage } from '../messaging/messages.js';
 import type { CallOptions, MachineRef, SystemOptions } from '../options.js';
 import type { BackupStep, RecordBatch } from '../storage/backup-capture.js';
 import { type ActorState, decodeRecord } from '../storage/records.js';
+import type { RowKey } from '../storage/rows.js';
 import {
   BACKLOG_MAX,
   type FeedCounters,
@@ -68,8 +70,8 @@ type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit']: SystemOptions[Nam
 
 /** The disk and the clock, which `testSystem` replaces. */
 export interface ReaderHost {
-  /** Reads the record of an actor or a member. It is called only while the actor is down. */
-  readStored(name: Address): Uint8Array | undefined;
+  /** Reads the rows of the log. It is called only while the actor is down. */
+  readStored(): ReadonlyMap<RowKey, Uint8Array>;
   unixMs(): number;
   /** Returns a function that cancels the timer. */
   setTimer(ms: number, expire: () => void): () => void;
@@ -206,7 +208,7 @@ export class SnapshotReader {
       };
       const answerOffline = ({ error, isFinal }: Exit): void => {
         try {
-          const record = this.#host.readStored(name);
+          const record = this.#host.readStored().get(name);
           const status = isFinal ? 'failed' : undefined;
           const run = {
             nowMs: this.#host.unixMs(),
@@ -243,6 +245,45 @@ export class SnapshotReader {
       request: { type: 'count', id },
       answer: (report) => report.type === 'count' && resolve(report.counts),
     }));
+  }
+
+  letters(options: Required<CallOptions>): Promise<readonly StoredLetter[]> {
+    return this.#query('the list of dead letters', options, (id, resolve, fail) => ({
+      request: { type: 'letters', id },
+      answer: (report) => report.type === 'letters' && resolve(report.letters),
+      answerOffline: () => {
+        try {
+          resolve(lettersIn(this.#host.readStored()));
+        } catch (error) {
+          fail(error);
+        }
+      },
+    }));
+  }
+
+  /**
+   * Resolves with the reason why the letter has stayed, if any. A new incarnation never gets the
+   * request, because the letter itself may have ended the last one.
+   */
+  repair(
+    action: 'retry' | 'discard',
+    number: number,
+    options: Required<CallOptions>,
+  ): Promise<Error | undefined> {
+    return this.#query(`the ${action} of a dead letter`, options, (id, resolve) => ({
+      request: { type: 'repair', id, action, number },
+      answer: (report) =>
+        report.type === 'repair' && resolve(report.error && failureError(report.error)),
+      answerOffline: ({ error: cause }) => {
+        const message = 'the actor that stores it is down; restart it, and list the letters again';
+        resolve(new ConclaveError('ACTOR_FAILED', message, cause && { cause }));
+      },
+    }));
+  }
+
+  /** Tells the actor that one of its receivers has restarted. */
+  notifyOfRestart(name: Address): void {
+    this.#request({ type: 'restarted', name });
   }
 
   /** Resolves with undefined if the step has no batch, or the actor is down. */

@@ -9,27 +9,28 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../../runtime/host/binding.js';
 import type { Supervisor } from '../../../runtime/host/supervision.js';
-import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { ConclaveError, type ErrorCode, messageOf } from '../../../runtime/support/errors.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import type { SystemFamily } from '../define.js';
 import type { Misfit } from '../deploys/migration.js';
 import { incompatibleError, type LoadedState } from '../deploys/state-loader.js';
 import { type DriverParts, driverBinding, MachineDriver } from '../driver.js';
-import {
-  ACTOR_COUNTERS,
-  type InstanceReport,
-  type LogRecord,
-  type MemberFilter,
-  type MemberQueries,
-  type MemberStatus,
-  type PartitionHost,
+import type {
+  InstanceReport,
+  MemberFilter,
+  MemberQueries,
+  MemberStatus,
+  PartitionHost,
 } from '../host.js';
-import { CREATION, type Delivery, MachineInstance, type StepFailure } from '../instance.js';
+import { CREATION, MachineInstance, type StepFailure } from '../instance.js';
 import { KEY_LENGTH_MAX, memberAddress, memberOf } from '../messaging/addresses.js';
+import type { Delivery } from '../messaging/delivery.js';
+import { DELAYED } from '../messaging/frames.js';
+import type { Rejection } from '../messaging/messages.js';
 import { withSender } from '../messaging/peers.js';
 import { DELAY_MICROS_MAX } from '../stepping/stepper.js';
-import type { MemberLog } from '../storage/member-log.js';
 import { decodeRecord } from '../storage/records.js';
+import { memberHeaderBytes } from '../storage/rows.js';
 import { repairAdvice } from '../storage/stored-outcomes.js';
 import { selectMembers } from './member-search.js';
 import { MemberTimers } from './member-timers.js';
@@ -78,10 +79,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   readonly #lists: (() => void)[] = [];
   /** Only a member that has thrown has one. */
   readonly #supervisors = new Map<MachineInstance, Supervisor>();
-  #log!: MemberLog;
   /** The deadline for which `MEMBER_TIMERS` is set. */
   #alarm: Micros | undefined;
-  /** Timers may fire up to this time. It stops advancing at `close`. */
+  /** Timers may fire up to this time. It stops advancing at `close`, and at a full backlog. */
   #timersUpTo: Micros = 0;
   #isCompactionPosted = false;
 
@@ -95,7 +95,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   start(records: Iterable<Uint8Array>): void {
     const { log, states } = this.#load(records);
-    this.#log = log;
+    this.open(log);
     for (const [name, record] of log.records()) {
       this.#restore(name, record, states.get(name) as LoadedState | Misfit);
     }
@@ -131,7 +131,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
         this.#supervisors.delete(member);
         this.#start(member, { isRetry: true });
       }
-      this.#report(name, answer);
+      if (this.links === undefined) this.#report(name, answer);
+      else this.links.held.whenIdle(name, () => this.#report(name, answer));
     });
   }
 
@@ -157,11 +158,11 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   store({ name, record }: MachineInstance): void {
-    this.#log.set(name, record);
+    this.log.set(name, record);
   }
 
   headerBytes({ name }: MachineInstance): number {
-    return this.#log.headerBytes(name);
+    return memberHeaderBytes(name);
   }
 
   setTimer(member: MachineInstance, name: string, micros: Micros): void {
@@ -200,37 +201,39 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     return this.#timers.deadlineOf(member, timer);
   }
 
-  protected liveRecords(): Iterator<LogRecord> {
-    const members = [...this.#members.values()];
-    const records = members.map(({ record }) => record as Uint8Array);
-    return this.#log.withHeaders(members, records);
+  protected exists(member: Address): boolean {
+    return this.#members.has(member);
   }
 
-  protected deliver(delivery: Delivery): void {
+  protected deliver(delivery: Delivery): Rejection | undefined {
     if (delivery.kind === 'remove') {
       this.#remove(delivery.to);
-      this.answer(delivery, 'handled');
-      return;
+      return undefined;
     }
     const member = this.#current(delivery.to) ?? this.#create(delivery);
-    if (member === undefined) return;
+    if (!(member instanceof MachineInstance)) return member;
     // A message ends a backoff early, so that the partition needs no mailbox for each member.
     if (member.stage.name === 'backoff') this.#start(member);
     const { snapshot } = member;
-    if (snapshot === undefined) {
+    const { linkFlags = DELAYED } = delivery;
+    const mustWait = (linkFlags & DELAYED) === 0 && this.links?.held.has(member.name);
+    if (snapshot === undefined || mustWait) {
       const message = `the member '${member.name}' crashed before it could take the event`;
-      this.#drop(delivery, errorOf(member) ?? new ConclaveError('TIMEOUT', message));
-      return;
+      return { reason: 'down', error: errorOf(member) ?? new ConclaveError('TIMEOUT', message) };
     }
     if (snapshot.status === 'done') {
       this.observe(member, snapshot, withSender(delivery.event, delivery.from), snapshot, []);
     }
-    member.receive(delivery);
+    return member.receive(delivery);
   }
 
   protected fireTimer(name: string): void {
     if (name === START_TIMER) {
       this.#startStoredSoon();
+      return;
+    }
+    if (this.postpones(name)) {
+      this.#endBackoffs();
       return;
     }
     this.#alarm = undefined;
@@ -247,9 +250,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     return super.drain();
   }
 
-  protected write(): void {
-    const { storage, timers } = this.ports;
-    this.outbox.written(this.#log.write(storage));
+  protected override write(): void {
+    const { timers } = this.ports;
+    super.write();
     const next = this.#pacer.timeOf(this.#timers.next());
     if (next === this.#alarm) return;
     this.#alarm = next;
@@ -257,15 +260,14 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     else timers.set(MEMBER_TIMERS, Math.max(0, next - this.now));
   }
 
-  protected synced(upTo: number): void {
-    const { storage } = this.ports;
-    this.#log.synced(storage, upTo);
-    if (!this.#log.needsCompaction || this.#isCompactionPosted || this.host.isClosing()) return;
+  protected override synced(upTo: number): void {
+    super.synced(upTo);
+    if (!this.log.needsCompaction || this.#isCompactionPosted || this.host.isClosing()) return;
     this.#isCompactionPosted = true;
     this.post('compaction', '', () => {
       this.#isCompactionPosted = false;
       this.write();
-      this.#log.compact(storage);
+      this.log.compact(this.ports.storage);
     });
   }
 
@@ -338,7 +340,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     // On a thread, a timer can be late. The simulator tries both orders instead.
     if (this.host.now === undefined || (this.#timers.next() ?? Infinity) > this.now) return;
     while (member.stage.name === 'running') {
-      if (!this.host.isClosing()) this.#timersUpTo = this.now;
+      if (!this.host.isClosing() && !this.links?.isFull) this.#timersUpTo = this.now;
       const timer = this.#timers.takeDueOf(member, this.#timersUpTo);
       if (timer === undefined) break;
       this.#fire(member, timer.name);
@@ -374,33 +376,39 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const failure = member.start(stored);
     if (failure === undefined) member.recover(start);
     else this.crashed(member, failure);
+    if (member.stage.name === 'running') this.links?.held.release(member.name);
   }
 
-  /** Returns undefined if the message cannot create its member. */
-  #create(delivery: Delivery): MachineInstance | undefined {
-    const { to: name } = delivery;
+  /** A restart cannot wait for the backlog to shrink, if the member's messages are a part of it. */
+  #endBackoffs(): void {
+    for (const name of this.links?.held.members() ?? []) {
+      const member = this.#members.get(name);
+      const deadline = member && this.deadlineOf(member, RESTART);
+      if (member && deadline !== undefined && deadline <= this.now) this.#start(member);
+    }
+  }
+
+  #create({ to: name, event, mayCreate }: Delivery): MachineInstance | Rejection {
     const { membersMax = MEMBERS_MAX } = this.spec;
+    const absent = (code: ErrorCode, problem: string): Rejection => {
+      return { reason: 'absent', error: new ConclaveError(code, problem) };
+    };
     if (!this.#owns(name)) {
-      const problem = `'${name}' is not the address of a member of '${this.context.name}'`;
-      return this.#drop(delivery, new ConclaveError('USAGE', problem));
+      return absent('USAGE', `'${name}' is not the address of a member of '${this.context.name}'`);
     }
-    if (!delivery.mayCreate) {
-      return this.#drop(delivery, new ConclaveError('NOT_FOUND', `'${name}' does not exist`));
-    }
+    if (!mayCreate) return absent('NOT_FOUND', `'${name}' does not exist`);
     if (!this.host.addMember(membersMax)) {
       const problem = `cannot create '${name}', because its family has ${membersMax} members`;
-      const advice = 'remove finished members, or raise membersMax';
-      return this.#drop(delivery, new ConclaveError('LIMIT', `${problem}; ${advice}`));
+      return absent('LIMIT', `${problem}; remove finished members, or raise membersMax`);
     }
     const member = new MachineInstance(name, this);
     const cause = member.start(undefined, CREATION)?.error;
     if (cause === undefined) return getOrAdd(this.#members, name, () => member);
     this.host.removeMember();
-    const problem = `the event '${delivery.event.type}' threw while it created '${name}'`;
-    const error = new ConclaveError('STEP_FAILED', `${problem}: ${cause.message}`, { cause });
-    this.refuse(delivery, error);
     this.host.reportException(name, 'the first step threw, so the member does not exist', cause);
-    return undefined;
+    const problem = `the event '${event.type}' threw while it created '${name}'`;
+    const error = new ConclaveError('STEP_FAILED', `${problem}: ${cause.message}`, { cause });
+    return { reason: 'absent', error, isReported: true };
   }
 
   /** Another server chooses the partition, and may run other code. */
@@ -409,15 +417,6 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (family === undefined || key === undefined || key.length > KEY_LENGTH_MAX) return false;
     const isHere = this.host.names.partitionOf(family, key) === this.context.name;
     return isHere && memberAddress(family, key) === name;
-  }
-
-  #drop(delivery: Delivery, error: Error): undefined {
-    const { caller, event, from } = delivery;
-    if (caller !== undefined) this.refuse(delivery, error);
-    else {
-      this.host.addCount?.(ACTOR_COUNTERS.dropped, 1);
-      this.host.reportDrop(`dropped '${event.type}' from '${from}': ${error.message}`);
-    }
   }
 
   #remove(name: Address): void {
@@ -433,8 +432,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.host.removeMember();
     if (this.spec.persist) {
       this.outbox.holdBack();
-      this.#log.set(name, undefined);
+      this.log.set(name, undefined);
     }
+    this.links?.onRemoval(name);
     this.outbox.whenStored(() => this.host.publish(name, undefined));
   }
 

@@ -4,10 +4,11 @@ import { listOf } from '../../../runtime/support/list-of.js';
 import type { Misfit } from '../deploys/migration.js';
 import { incompatibleError, type LoadedState, type StateLoader } from '../deploys/state-loader.js';
 import { keyOf } from '../messaging/peers.js';
-import { MemberLog } from '../storage/member-log.js';
+import { RowLog } from '../storage/row-log.js';
+import { memberHeaderBytes } from '../storage/rows.js';
 
 export interface StoredMembers {
-  readonly log: MemberLog;
+  readonly log: RowLog;
   readonly states: ReadonlyMap<Address, LoadedState | Misfit>;
   /** The members that do not fit. */
   readonly misfits: readonly Address[];
@@ -19,11 +20,11 @@ export function loadMembers(
   loader: StateLoader,
   records: Iterable<Uint8Array>,
 ): StoredMembers {
-  const log = new MemberLog(family, loader.spec.persist ? records : []);
+  const log = new RowLog(family, 'family', loader.spec.persist ? records : []);
   const states = new Map<Address, LoadedState | Misfit>();
   const misfits: Address[] = [];
   for (const [member, record] of log.records()) {
-    const loaded = loader.load(member, record, log.headerBytes(member));
+    const loaded = loader.load(member, record, memberHeaderBytes(member));
     states.set(member, loaded);
     if ('problem' in loaded) misfits.push(member);
   }

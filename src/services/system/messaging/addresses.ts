@@ -146,3 +146,15 @@ export function outgoing(names: SystemNames, { from, to }: Route, body: Uint8Arr
 export function senderAddress(envelope: Pick<Envelope, 'from'>, route: Route | undefined): Address {
   return route === undefined ? envelope.from : route.from + serverOf(envelope.from);
 }
+
+/** Whether a message takes a reliable link. An actor on another server decides that itself. */
+export function mayBeReliable(
+  { reliable, server }: SystemNames,
+  from: Address,
+  to: Address,
+): boolean {
+  const isReliable = (it: Address): boolean =>
+    reliable.has(memberOf(it)?.family ?? withoutServer(it));
+  const isRemote = serverOf(to) !== '' && serverOf(to) !== server;
+  return isReliable(from) && !isReplyAddress(to) && (isRemote || isReliable(to));
+}

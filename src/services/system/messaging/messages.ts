@@ -46,6 +46,9 @@ const STRICT = 0x40;
 const NO_CREATION = 0x80;
 const KIND_MASK = 0x3f;
 
+/** A message on a reliable link must fit into a record of the log, even as a dead letter. */
+export const STORED_MESSAGE_BYTES_MAX = 15 * 1024 * 1024;
+
 /** The event that a persistent actor receives after a restart. */
 export const RESTORED = 'conclave.restored';
 
@@ -64,6 +67,18 @@ export interface Refusal {
   readonly error: Failure;
   /** Set if the caller cannot tell the reason from the error. */
   readonly reason?: RejectionReason | undefined;
+}
+
+/** Says why an actor or a member has not handled a message. */
+export interface Rejection {
+  /**
+   * `ignored` is for a strict call. `absent` means that the member cannot be created, and `down`
+   * that it takes no steps now.
+   */
+  readonly reason: 'finished' | 'ignored' | 'threw' | 'absent' | 'down';
+  readonly error: Error;
+  /** The exception has been reported. */
+  readonly isReported?: true;
 }
 
 export interface MessageOptions {

@@ -10,8 +10,13 @@ import type { Address, Micros } from '../../../../actors/ports.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
 import type { Action, Actor, Inspection } from '../../../runtime/xstate/internals.js';
 import type { SystemActor } from '../define.js';
-import type { SystemNames } from '../messaging/addresses.js';
-import { encodeMessage, plainEvent, RESTORED } from '../messaging/messages.js';
+import { mayBeReliable, type SystemNames } from '../messaging/addresses.js';
+import {
+  encodeMessage,
+  plainEvent,
+  RESTORED,
+  STORED_MESSAGE_BYTES_MAX,
+} from '../messaging/messages.js';
 import { nameOfPeer, type Peer, peer, withSender } from '../messaging/peers.js';
 import { receiverOf } from '../messaging/receivers.js';
 import { listOfFields } from '../storage/initial-fields.js';
@@ -411,7 +416,16 @@ export class MachineStepper {
   }
 
   #send(to: Address, event: AnyEventObject): void {
-    this.#effects?.push({ type: 'send', to, event, payload: encodeMessage('event', event) });
+    if (this.#effects === undefined) return;
+    const payload = encodeMessage('event', event);
+    const { host, name } = this.#options;
+    if (payload.length > STORED_MESSAGE_BYTES_MAX && mayBeReliable(host.names, name, to)) {
+      const problem = `the event '${event.type}' exceeds ${STORED_MESSAGE_BYTES_MAX / 2 ** 20} MiB`;
+      throw usage(
+        `${problem}, the limit between persistent actors; send the name of a file instead`,
+      );
+    }
+    this.#effects.push({ type: 'send', to, event, payload });
   }
 
   #sendToInvoke(id: string, params: SendParams): void {

@@ -23,7 +23,7 @@ import { LOSSLESS } from '../messaging/messages.js';
 import { declaredWork } from './declared-work.js';
 
 const RECORD_VERSION = 1;
-/** The same format with `CodeVersion.isBinding` in its first byte. `MEMBER_RECORD` is 2. */
+/** The same format with `CodeVersion.isBinding` in its first byte. See also `rows.ts`. */
 const BINDING_RECORD_VERSION = 3;
 /**
  * The errors that were read from records. They are written back whole, because a record from before

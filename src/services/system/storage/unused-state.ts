@@ -10,13 +10,14 @@ import { ACTOR_SUFFIX } from '../../../runtime/storage/disk/actor-log-files.js';
 import { unlessAbsent } from '../../../runtime/storage/disk/disk-log-identity.js';
 import { LOG_IDS } from '../../../runtime/storage/disk/log-identity-file.js';
 import { ownerOf } from '../messaging/addresses.js';
-import { MEMBER_RECORD } from './member-log.js';
+import { hasMessages, isRowOfLinks } from './link-rows.js';
 import { isActorRecord } from './records.js';
-import { liveRecordsIn } from './stored-records.js';
+import { decodeRow, isLinkKey } from './rows.js';
+import { liveRowsIn } from './stored-records.js';
 
 /**
- * Like `expectedUnusedLogs`, without the families that have no member. `used` has the router's
- * persistent actors.
+ * Like `expectedUnusedLogs`, without the families that have no member or message. `used` has the
+ * router's persistent actors.
  */
 export function unclaimedLogs(dataDir: string, used: readonly Address[]): Map<string, string> {
   const logs = [...expectedUnusedLogs(dataDir, used)];
@@ -29,7 +30,7 @@ export function unclaimedLogs(dataDir: string, used: readonly Address[]): Map<st
 
 function mayHaveState(directory: string, owner: string): boolean {
   try {
-    return liveRecordsIn(directory, owner).size > 0;
+    return [...liveRowsIn(directory, owner).keys()].some((it) => !isLinkKey(it) || hasMessages(it));
   } catch {
     return true;
   }
@@ -45,8 +46,7 @@ export function unusedLogs(dataDir: string, used: Iterable<Address>): Map<string
       const name = nameOf(directory);
       const record = firstRecordIn(join(dataDir, ACTORS, directory));
       if (record === undefined) return [];
-      const isMember = record[0] === MEMBER_RECORD && ownerOf(name) !== name;
-      return isMember || isActorRecord(record) ? [[directory, ownerOf(name)] as const] : [];
+      return isOfSystem(name, record) ? [[directory, ownerOf(name)] as const] : [];
     } catch {
       // The entry is not a readable log. It must not keep the other actors from starting.
       return [];
@@ -76,6 +76,13 @@ export function expectedUnusedLogs(dataDir: string, used: readonly Address[]): M
     for (const folder of folders) logs.set(folder, owner);
   }
   return logs;
+}
+
+/** Whether a log with this record belongs to a system, and not to a `defineActor`. */
+function isOfSystem(name: Address, record: Uint8Array): boolean {
+  const [key, value] = decodeRow(name, record);
+  if (isLinkKey(key)) return isRowOfLinks(key);
+  return key === name ? isActorRecord(value) : ownerOf(name) !== name;
 }
 
 function isRetired(directories: readonly string[]): boolean {

@@ -7,6 +7,7 @@ import type { Address } from '../../../../actors/ports.js';
 import type { Failure } from '../../../runtime/host/failure.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import type { MemberFilter, MemberStatus, RunState } from '../host.js';
+import type { StoredLetter } from '../links/dead-letters.js';
 import type { BackupStep, RecordBatch } from '../storage/backup-capture.js';
 
 /** The shared counters of one actor or partition, across its incarnations. */
@@ -28,7 +29,15 @@ export type FeedRequest =
   | { readonly type: 'watch' | 'unwatch'; readonly name: Address }
   | { readonly type: 'read' | 'inspect' | 'retry'; readonly id: number; readonly name: Address }
   | { readonly type: 'list'; readonly id: number; readonly filter: MemberFilter | undefined }
-  | { readonly type: 'count'; readonly id: number }
+  | { readonly type: 'count' | 'letters'; readonly id: number }
+  | {
+      readonly type: 'repair';
+      readonly id: number;
+      readonly action: 'retry' | 'discard';
+      readonly number: number;
+    }
+  /** Another named actor or partition has restarted. */
+  | { readonly type: 'restarted'; readonly name: Address }
   | { readonly type: 'backup'; readonly id: number; readonly step: BackupStep };
 
 /** A record, the reason why there is none, or undefined for a key without a member. */
@@ -67,6 +76,8 @@ export type Report =
       readonly run: RunState | undefined;
     }
   | { readonly type: 'backup'; readonly id: number; readonly batch: RecordBatch | undefined }
+  | { readonly type: 'letters'; readonly id: number; readonly letters: readonly StoredLetter[] }
+  | { readonly type: 'repair'; readonly id: number; readonly error: Failure | undefined }
   | { readonly type: 'count'; readonly id: number; readonly counts: MemberCounts }
   | { readonly type: 'list'; readonly id: number; readonly members: readonly MemberStatus[] };
 
@@ -75,4 +86,8 @@ export const BACKLOG_MAX = 4096;
 
 export function sharedCounters(length = 1): Int32Array {
   return new Int32Array(new SharedArrayBuffer(4 * length));
+}
+
+export function sharedNumbers(length: number): Float64Array {
+  return new Float64Array(new SharedArrayBuffer(8 * length));
 }

@@ -149,7 +149,14 @@ export class Reporter {
       this.actor?.inspect(request.name, (report) => this.#postInspection(request.id, report));
     } else if (request.type === 'retry') {
       this.queries.retry?.(request.name, (report) => this.#postInspection(request.id, report));
-    } else if (this.#watched !== 'all') {
+    } else if (request.type === 'letters') {
+      this.actor?.listLetters((letters) => this.post({ type: 'letters', id: request.id, letters }));
+    } else if (request.type === 'repair') {
+      this.actor?.repairLetter(request.action, request.number, (error) => {
+        this.post({ type: 'repair', id: request.id, error: error && describeFailure(error) });
+      });
+    } else if (request.type === 'restarted') this.actor?.onRestart(request.name);
+    else if (this.#watched !== 'all' && 'name' in request) {
       if (request.type === 'watch') this.#watched.add(request.name);
       else this.#watched.delete(request.name);
     }

@@ -1,4 +1,6 @@
 /** The `MachineHost` of a worker thread. */
+
+import { RELIABLE_LINKS_VERSION } from '../../../../actors/cluster-version.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { MailboxWatcher, PortContext, ThreadContext } from '../../../runtime/host/binding.js';
 import { processClock } from '../../../runtime/host/clock.js';
@@ -9,6 +11,7 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import { clearTimeout, setTimeout, unixMs } from '../../../runtime/support/timers.js';
 import type { SystemActor } from '../define.js';
 import { ACTOR_COUNTERS, type MachineHost, type PartitionHost } from '../host.js';
+import type { LinkHost, LinkMemory, LocalDriver } from '../links/link-host.js';
 import type { SystemNames } from '../messaging/addresses.js';
 import { refusalOf } from '../messaging/messages.js';
 import { indexOfInvoke } from '../supported.js';
@@ -40,6 +43,7 @@ export interface ThreadInput {
   readonly feed: FeedCounters;
   /** See `ACTOR_COUNTERS`. */
   readonly counts: Float64Array;
+  readonly links: LinkMemory;
   /** For each invoke of the machine, 1 once any thread has reported that it dropped an event. */
   readonly reportedInvokes: Int32Array;
   /** See `ThreadOptions.crashLog`. */
@@ -83,9 +87,10 @@ export const FAMILY_COUNTERS = {
   partitions: 3,
 } as const;
 
-/** What the actors of a thread share. `testSystem` has only the names. */
+/** What the actors of a thread share. `testSystem` has only the first two. */
 interface ThreadParts {
   readonly names: SystemNames;
+  readonly drivers: ReadonlyMap<Address, LocalDriver>;
   readonly loads?: MailboxLoads;
   readonly rejections?: UnhandledRejections;
 }
@@ -93,7 +98,7 @@ interface ThreadParts {
 /** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
 export function threadHost(
   spec: SystemActor,
-  { names, loads, rejections }: ThreadParts,
+  { names, drivers, loads, rejections }: ThreadParts,
   input: HostInput,
   context: PortContext,
 ): MachineHost & PartitionHost {
@@ -125,6 +130,7 @@ export function threadHost(
       if (thread.isObserved()) thread.shownChanged(name, { before, event, after, effects });
     },
     names,
+    links: linkHostOf(drivers, input, context),
     supervisor: new Supervisor(supervision, input.crashLog),
     newSupervisor: () => new Supervisor(supervision),
     countsEveryException: supervision !== undefined,
@@ -167,6 +173,23 @@ export function threadHost(
       return at < reportedInvokes.length && Atomics.exchange(reportedInvokes, at, 1) === 0;
     },
     reportDrop: (message) => report('warn', OVERFLOW_EVENT, message, { count: 1 }),
+  };
+}
+
+function linkHostOf(
+  drivers: LinkHost['drivers'],
+  input: HostInput,
+  context: PortContext,
+): LinkHost {
+  // These have a limit of their own, so that the exceptions of the same steps cannot hide them.
+  const report = boundedReports(context);
+  return {
+    drivers,
+    memory: input.links,
+    probes: true,
+    reachesServers: () =>
+      (context.thread as ThreadContext).clusterVersion() >= RELIABLE_LINKS_VERSION,
+    warn: (...line) => report('warn', ...line),
   };
 }
 
