@@ -5,39 +5,38 @@
  *     conclave run examples/chat.ts --data chat-data    # PORT selects another port
  *     conclave sim examples/chat.ts
  *
- * To break it, remove the guard `isNew` from the room's transition.
+ * To break it, add `lossy: true` to the system.
  */
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { defineSystem, keyOf, member, sender } from 'conclave/system';
-import { assign, emit, enqueueActions, fromCallback, sendTo, setup } from 'xstate';
+import { assign, emit, enqueueActions, forwardTo, fromCallback, sendTo, setup } from 'xstate';
 
 type Line = { id: number; text: string };
-type Post = Line & { type: 'post'; room: string };
+type Post = { type: 'post'; text: string };
 type History = { type: 'history'; room: string; lines: Line[] };
 type FromSockets = { type: 'say'; room: string; text: string } | { type: 'listening' };
 
 const HISTORY_LINES = 20;
 /** While this many posts wait for their rooms, the server drops further ones. */
-const QUEUE_MAX = 1000;
+const PENDING_MAX = 1000;
 const lastId = (lines: Line[]): number => lines.at(-1)?.id ?? 0;
 
 const room = setup({
   types: { context: {} as { lines: Line[] }, events: {} as Post },
   actions: {
-    append: assign(({ context, event: { id, text } }) => {
-      return { lines: [...context.lines, { id, text }].slice(-HISTORY_LINES) };
+    append: assign(({ context: { lines }, event: { text } }) => {
+      return { lines: [...lines, { id: lastId(lines) + 1, text }].slice(-HISTORY_LINES) };
     }),
     // The reply leaves only when the step is on disk, so a client never sees an unstored line.
     reply: sendTo(sender, ({ context, self }) => {
       return { type: 'history', room: keyOf(self), lines: context.lines };
     }),
   },
-  guards: { isNew: ({ context, event }) => event.id > lastId(context.lines) },
 }).createMachine({
   id: 'room',
   context: { lines: [] },
-  on: { post: [{ guard: 'isNew', actions: ['append', 'reply'] }, { actions: 'reply' }] },
+  on: { post: { actions: ['append', 'reply'] } },
 });
 
 const sockets = fromCallback<History, { port: number }>(({ input, sendBack, receive }) => {
@@ -71,46 +70,26 @@ const sockets = fromCallback<History, { port: number }>(({ input, sendBack, rece
   };
 });
 
-/** The server numbers the posts, and repeats the oldest one of each room until the room replies. */
+/** The server and the rooms persist, so each post reaches its room exactly once, and in order. */
 const server = setup({
-  types: { context: {} as { count: number; queue: Post[] }, events: {} as FromSockets | History },
+  types: { context: {} as { posted: number; stored: number }, events: {} as FromSockets | History },
   actors: { sockets },
-  actions: {
-    sendOldest: enqueueActions(({ context: { queue }, event, enqueue }) => {
-      for (const key of 'room' in event ? [event.room] : new Set(queue.map((it) => it.room))) {
-        const oldest = queue.find((post) => post.room === key);
-        if (oldest) enqueue.sendTo(member('room', key), oldest);
-      }
-    }),
-  },
 }).createMachine({
   id: 'server',
-  context: { count: 0, queue: [] },
+  context: { posted: 0, stored: 0 },
   invoke: { id: 'sockets', src: 'sockets', input: { port: Number(process.env['PORT'] ?? 7000) } },
   on: {
     listening: { actions: emit(({ event }) => event) },
     say: {
-      guard: ({ context }) => context.queue.length < QUEUE_MAX,
-      actions: enqueueActions(({ context: { count, queue }, event, enqueue }) => {
-        const post: Post = { ...event, type: 'post', id: count + 1 };
-        enqueue.assign({ count: post.id, queue: [...queue, post] });
-        if (queue.every((it) => it.room !== post.room)) enqueue('sendOldest');
+      guard: ({ context }) => context.posted - context.stored < PENDING_MAX,
+      actions: enqueueActions(({ context, event: { room, text }, enqueue }) => {
+        enqueue.assign({ posted: context.posted + 1 });
+        enqueue.sendTo(member('room', room), { type: 'post', text });
       }),
     },
     history: {
-      actions: enqueueActions(({ context: { queue }, event, enqueue }) => {
-        const stored = queue.find((post) => post.id === lastId(event.lines));
-        if (stored === undefined) return;
-        enqueue.assign({ queue: queue.filter((post) => post !== stored) });
-        enqueue.sendTo('sockets', event);
-        enqueue('sendOldest');
-      }),
+      actions: [assign({ stored: ({ context }) => context.stored + 1 }), forwardTo('sockets')],
     },
-  },
-  initial: 'idle',
-  states: {
-    idle: { always: { guard: ({ context }) => context.queue.length > 0, target: 'waiting' } },
-    waiting: { after: { 500: { target: 'idle', actions: 'sendOldest' } } },
   },
 });
 
@@ -137,13 +116,15 @@ export default defineSystem({
       if (!isAscending) return `${name} has repeated or reordered a line: ${numbers}`;
     }
     const lost = memory.shown.find(({ room, lines }) => {
-      return lines.some(({ id }, at) => families.room.get(room)?.context.lines[at]?.id !== id);
+      return lines.some(
+        ({ text }, at) => families.room.get(room)?.context.lines[at]?.text !== text,
+      );
     });
     return lost ? `${lost.room} has lost a line that a client has seen` : true;
   },
   // Each post that the server has stored reaches its room.
   eventually: ({ server }, { families, memory }) => {
     const stored = [...families.room.values()].flatMap(({ context }) => context.lines);
-    return memory.said === 6 && server.matches('idle') && stored.length === server.context.count;
+    return memory.said === 6 && stored.length === server.context.posted;
   },
 });

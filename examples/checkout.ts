@@ -1,11 +1,12 @@
 /**
  * A checkout. An order holds items of the stock for 15 minutes, and its customer pays meanwhile.
  * The search plays the customers and the payment provider, so the machines are those that ship.
+ * All actors persist, so each message between them arrives exactly once, without any retry.
  *
  *     conclave sim examples/checkout.ts
  *     conclave playground examples/checkout.ts
  *
- * To break it, make the idempotency key `crypto.randomUUID()`, or remove the timer of `releasing`.
+ * To break it, make the idempotency key `crypto.randomUUID()`, or add `lossy: true`.
  */
 import { defineSystem, keyOf, peer, sender, senderOf } from 'conclave/system';
 import { assign, fromPromise, sendTo, setup } from 'xstate';
@@ -13,26 +14,26 @@ import { assign, fromPromise, sendTo, setup } from 'xstate';
 const ITEMS = 2;
 const sum = (numbers: number[]): number => numbers.reduce((a, b) => a + b, 0);
 
-type StockEvent = { type: 'hold'; count: number } | { type: 'release' };
-const orderOf = (event: StockEvent): string => keyOf(senderOf(event));
+type StockEvent = { type: 'hold'; count: number } | { type: 'release'; count: number };
 
-// A hold that was refused or released stays as 0, so that a late duplicate cannot renew it.
 const stock = setup({
-  types: { context: {} as { holds: Record<string, number> }, events: {} as StockEvent },
-  actions: {
-    update: assign(({ context: { holds }, event }) => {
-      if (event.type === 'release') return { holds: { ...holds, [orderOf(event)]: 0 } };
-      const isAvailable = sum(Object.values(holds)) + event.count <= ITEMS;
-      return { holds: { [orderOf(event)]: isAvailable ? event.count : 0, ...holds } };
-    }),
-    answer: sendTo(sender, ({ context, event }) => ({
-      type: context.holds[orderOf(event)] ? 'held' : 'notHeld',
-    })),
-  },
+  types: { context: {} as { left: number }, events: {} as StockEvent },
 }).createMachine({
   id: 'stock',
-  context: { holds: {} },
-  on: { hold: { actions: ['update', 'answer'] }, release: { actions: ['update', 'answer'] } },
+  context: { left: ITEMS },
+  on: {
+    hold: [
+      {
+        guard: ({ context, event }) => event.count <= context.left,
+        actions: [
+          assign({ left: ({ context, event }) => context.left - event.count }),
+          sendTo(sender, { type: 'held' }),
+        ],
+      },
+      { actions: sendTo(sender, { type: 'notHeld' }) },
+    ],
+    release: { actions: assign({ left: ({ context, event }) => context.left + event.count }) },
+  },
 });
 
 type Payment = { idempotencyKey: string; count: number };
@@ -67,14 +68,13 @@ const order = setup({
     },
     reserving: {
       entry: sendTo(peer('stock'), ({ context }) => ({ type: 'hold', count: context.count })),
-      after: { 1000: { target: 'reserving', reenter: true } },
       on: {
         held: { target: 'holding', actions: { type: 'reply', params: 'held' } },
-        notHeld: { target: 'closed', actions: { type: 'reply', params: 'soldOut' } },
+        notHeld: { target: 'soldOut', actions: { type: 'reply', params: 'soldOut' } },
       },
     },
     holding: {
-      after: { 900000: 'releasing' },
+      after: { 900000: 'released' },
       on: { pay: { target: 'charging', actions: 'noteCaller' } },
     },
     charging: {
@@ -83,20 +83,19 @@ const order = setup({
         input: ({ context, self }) => ({ idempotencyKey: keyOf(self), count: context.count }),
         onDone: [
           { guard: ({ event }) => event.output === 'paid', target: 'paid' },
-          { target: 'releasing', actions: { type: 'reply', params: 'declined' } },
+          { target: 'released', actions: { type: 'reply', params: 'declined' } },
         ],
         // The card may have been charged, so the order keeps its hold and asks again.
         onError: 'retrying',
       },
     },
     retrying: { after: { 1000: 'charging' } },
-    releasing: {
-      entry: sendTo(peer('stock'), { type: 'release' }),
-      after: { 1000: { target: 'releasing', reenter: true } },
-      on: { notHeld: 'closed' },
+    released: {
+      type: 'final',
+      entry: sendTo(peer('stock'), ({ context }) => ({ type: 'release', count: context.count })),
     },
     paid: { type: 'final', entry: { type: 'reply', params: 'paid' } },
-    closed: { type: 'final' },
+    soldOut: { type: 'final' },
   },
 });
 
@@ -128,7 +127,7 @@ export default defineSystem({
     return sum(Object.values(charged)) <= ITEMS || 'oversold';
   },
   eventually: ({ stock }, { memory: { charged } }) =>
-    sum(Object.values(stock.context.holds)) <= sum(Object.values(charged)) || 'a hold is unpaid',
+    ITEMS - stock.context.left <= sum(Object.values(charged)) || 'a hold is unpaid',
   sometimes: {
     'both orders are paid': (_, { memory }) => Object.keys(memory.charged).length === 2,
   },

@@ -85,6 +85,8 @@ const server = setup({
 const actor = { machine: server, persist: true, keepDeadlines: false };
 
 export default defineSystem({
+  // The protocol must survive a network that loses, duplicates and reorders messages.
+  lossy: true,
   actors: Object.fromEntries(SERVERS.map((name) => [name, actor])),
   // The leader of each term so far.
   memory: () => new Map<number, string>(),

@@ -96,6 +96,8 @@ const clerk = setup({
 });
 
 export default defineSystem({
+  // The protocol must survive a network that loses and reorders messages.
+  lossy: true,
   actors: {
     server: { machine: server, persist: true },
     ann: { machine: clerk, persist: true, keepDeadlines: false },

@@ -102,6 +102,8 @@ const acceptor = setup({
 const proposing = { machine: proposer, persist: true, keepDeadlines: false };
 
 export default defineSystem({
+  // The protocol must survive a network that loses, duplicates and reorders messages.
+  lossy: true,
   actors: {
     p: { ...proposing, input: { ballot: 1, value: 'red' } },
     q: { ...proposing, input: { ballot: 2, value: 'blue' } },

@@ -95,6 +95,8 @@ const participant = setup({
 });
 
 export default defineSystem({
+  // The protocol must survive a network that loses, duplicates and reorders messages.
+  lossy: true,
   actors: {
     // A restarted coordinator waits for a whole timeout again.
     coordinator: {

@@ -33,6 +33,7 @@ import { printStory, replayCommand, type Spelling, storyReport, storyWidth } fro
 import {
   NOT_DETERMINISTIC,
   NOTHING_TESTED,
+  printAssumption,
   printPassedSearch,
   printUntested,
   type SearchSummary,
@@ -278,7 +279,9 @@ class SimRun {
     if (this.#search === undefined || this.phase?.verdict === undefined) return;
     this.phase.printVerdict();
     const goals = this.phase.withGoals(this.counters);
-    printUntested(summaryOf(this.#search, goals, { hasFailed: this.hasFailed }), this.#output);
+    const summary = summaryOf(this.#search, goals, { hasFailed: this.hasFailed });
+    if (!this.hasFailed) printAssumption(summary, this.#output);
+    printUntested(summary, this.#output);
   }
 
   #report(result: SeedResult, failure: NonNullable<SeedResult['failure']>): void {
@@ -349,6 +352,7 @@ class SimRun {
       if (summary?.isIdle) this.#output.print(NOTHING_TESTED);
     }
     const found = phase?.print(this.#spelling) ?? [];
+    if (summary !== undefined && !hasFailed) printAssumption(summary, this.#output);
     if (summary !== undefined) printUntested(summary, this.#output);
     if (seeds === 0 && summary !== undefined) this.#printGoals(summary);
     this.#output.report({

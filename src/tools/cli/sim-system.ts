@@ -1,6 +1,11 @@
 /** The defaults and the summary of `conclave sim` for a module with `defineSystem`. */
 import { usage } from '../../runtime/support/errors.js';
-import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/define.js';
+import {
+  DEFAULT_FAULTS,
+  type SystemDefinition,
+  type SystemFaults,
+} from '../../services/system/define.js';
+import { reliableNamesOf } from '../../services/system/messaging/link-kind.js';
 import {
   ACTIVE_RUNS,
   type Counters,
@@ -9,6 +14,8 @@ import {
   missing,
   subjectsOf,
 } from '../system-sim/coverage.js';
+import { isFamily } from '../system-sim/families.js';
+import { hasLossyLinks, LOSSY_FAULTS } from '../system-sim/faults.js';
 import { LONG_RUN, SEARCH_SEEDS } from '../system-sim/scenario.js';
 import {
   nearestName,
@@ -43,6 +50,12 @@ const CHECKS = ['invariant', 'eventually', 'sometimes', 'linearizable'] as const
 export interface SystemSearch {
   /** The kinds of faults that the system allows, each with its actors if it has a list. */
   readonly allowed: readonly { readonly kind: string; readonly actors?: readonly string[] }[];
+  /** The kinds of faults that are on by default, and that `faults` turn off. */
+  readonly turnedOff: readonly string[];
+  /** The actors and families between which each message arrives exactly once. */
+  readonly reliable: readonly string[];
+  /** The sentences that name those messages, and say how to search the rest. */
+  readonly assumption: readonly string[];
   /** The names of the conditions of `sometimes`. */
   readonly conditions: readonly string[];
   readonly checks: readonly string[];
@@ -53,8 +66,11 @@ export interface SystemSearch {
 }
 
 export function searchOf(system: SystemDefinition): SystemSearch {
-  const allowed = Object.entries(DEFAULT_FAULTS).flatMap(([kind, usual]) => {
-    const actors = system.faults?.[kind as keyof typeof DEFAULT_FAULTS] ?? usual;
+  const kinds = (Object.keys(DEFAULT_FAULTS) as (keyof SystemFaults)[]).filter((kind) => {
+    return hasLossyLinks(system) || !LOSSY_FAULTS.includes(kind);
+  });
+  const allowed = kinds.flatMap((kind) => {
+    const actors = system.faults?.[kind] ?? DEFAULT_FAULTS[kind];
     if (typeof actors === 'boolean') return actors ? [{ kind }] : [];
     return actors.length > 0 ? [{ kind, actors }] : [];
   });
@@ -62,12 +78,34 @@ export function searchOf(system: SystemDefinition): SystemSearch {
   const checks = CHECKS.filter((it) => (it === 'sometimes' ? conditions.length > 0 : system[it]));
   return {
     allowed,
+    turnedOff: kinds.filter((it) => DEFAULT_FAULTS[it] && !allowed.some(({ kind }) => kind === it)),
+    reliable: [...reliableNamesOf(system)],
+    assumption: assumptionOf(system),
     conditions,
     checks,
     vocabulary: vocabularyOf(system),
     receivers: receiversOf(system),
     hasRequestsField: system.requests !== undefined,
   };
+}
+
+function assumptionOf(system: SystemDefinition): string[] {
+  const names = [...reliableNamesOf(system)].map((name) => {
+    return isFamily(system, name) ? `the members of ${name}` : name;
+  });
+  const [first, second] = names;
+  if (first === undefined) return [];
+  const isAlone = second === undefined && Object.hasOwn(system.actors, first);
+  const ends = isAlone ? `from ${first} to itself` : `between ${listed(names, 'and')}`;
+  const rest = isAlone ? 'their loss in a crash' : 'their loss, duplication and reordering';
+  return [
+    `Assumed: messages ${ends} arrive exactly once and in order.`,
+    `Add 'lossy: true' to also search ${rest}.`,
+  ];
+}
+
+export function listed(items: readonly string[], conjunction: string): string {
+  return [items.slice(0, -1).join(', '), items.at(-1)].filter(Boolean).join(` ${conjunction} `);
 }
 
 export function searchDefaults({ values, given }: SimInvocation): Partial<SimValues> {
@@ -86,6 +124,10 @@ export function searchDefaults({ values, given }: SimInvocation): Partial<SimVal
 
 /** What the runs have exercised, in the fields of `--json`. */
 export interface SearchSummary {
+  /** The actors and families between which each message has arrived exactly once. */
+  readonly reliable: readonly string[];
+  /** The sentences that say so. */
+  readonly assumption: readonly string[];
   readonly unreached: readonly string[];
   /** The types of the events that were sent, but that no transition took. */
   readonly untaken: readonly string[];
@@ -124,6 +166,8 @@ export function summaryOf(
   const limit = `${formatCount(LONG_RUN.stepsMax)} steps (fewer if contexts are large)`;
   const unsent = isPartial ? [] : unsentEvents(search.vocabulary, subjectsOf(counters, 'event'));
   return {
+    reliable: search.reliable,
+    assumption: search.assumption,
     unreached: missing(counters, 'state'),
     untaken: missing(counters, 'event'),
     unsent,
@@ -166,6 +210,11 @@ export function printPassedSearch(
   print('Stubs never called', summary.uncalledStubs);
   if (summary.cutShort !== undefined) output.print(summary.cutShort);
   if (summary.caveat !== undefined) output.note(summary.caveat);
+}
+
+/** A protocol without `lossy` passes too easily, so this follows the last verdict of each pass. */
+export function printAssumption({ assumption }: SearchSummary, output: Output): void {
+  for (const sentence of assumption) output.print(hanging('', sentence, output.columns));
 }
 
 /** Prints the events that no run has sent, after the last verdict. */

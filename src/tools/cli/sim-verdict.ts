@@ -6,7 +6,7 @@ import { DAY_MICROS, JUMP_MICROS } from '../system-sim/exhaustive/state.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
 import { formatBytes, formatCount, plural } from './quantities.js';
-import { NO_ACTIVITY, type SystemSearch } from './sim-system.js';
+import { listed, NO_ACTIVITY, type SystemSearch } from './sim-system.js';
 
 const FAULT_NOUNS: Readonly<Record<string, string>> = {
   loss: 'losses',
@@ -32,6 +32,9 @@ const SAMPLED_AT_LOAD: Record<LoadInput, string> = {
 };
 
 const USER_LIMIT = "no move is made from a state that fails 'within'";
+
+const QUEUE_LIMIT =
+  'an actor gets no request or timeout while one of its queues holds two equal messages';
 
 const LONG_JUMP = `${JUMP_MICROS.long / DAY_MICROS} days`;
 
@@ -68,6 +71,7 @@ export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
   const limits = [
     ...(result.hasWithin ? [USER_LIMIT] : []),
     ...(result.hasLimitedOrphans ? [limit] : []),
+    ...(result.hasLimitedQueues ? [QUEUE_LIMIT] : []),
   ];
   const known = {
     states: result.visited,
@@ -141,6 +145,8 @@ function headlineOf(verdict: Verdict, search: SystemSearch): string {
   const causes = listed([...requests, ...faults, 'timeouts'], 'and');
   const claim = `${claimOf(search)} under any ${causes}`;
   const hasUserLimit = verdict.limits.includes(USER_LIMIT);
+  const hasQueueLimit = verdict.limits.includes(QUEUE_LIMIT);
+  const within = hasUserLimit ? 'within your limit' : 'within a limit';
   if (hasTestedNothing(verdict)) {
     return `Exhaustive: nothing was tested in ${states}, because ${NO_ACTIVITY}.`;
   }
@@ -149,15 +155,14 @@ function headlineOf(verdict: Verdict, search: SystemSearch): string {
       return `Exhaustive: complete, ${states}. ${claim}.`;
     case 'finished': {
       const how = verdict.sampled.length > 0 ? ['with sampling'] : [];
-      if (verdict.limits.length > 0)
-        how.push(hasUserLimit ? 'within your limit' : 'within a limit');
-      const scope = hasUserLimit ? ', up to that limit' : '';
+      if (verdict.limits.length > 0) how.push(within);
+      const scope = hasUserLimit || hasQueueLimit ? ', up to that limit' : '';
       return `Exhaustive: finished ${how.join(' and ')}, ${states}. ${claim}${scope}.`;
     }
     case 'bounded': {
       const nouns = counted.map((it) => (bound > 1 ? (FAULT_NOUNS[it] ?? `${it}s`) : it));
       const limit = bound === 0 ? 'without a' : `with up to ${formatCount(bound)}`;
-      const scope = hasUserLimit ? 'every run within your limit' : 'every run';
+      const scope = hasUserLimit || hasQueueLimit ? `every run ${within}` : 'every run';
       const runs = `${scope} ${limit} ${listed(nouns, 'or')}`;
       return `Exhaustive: ${runs}, ${states}. ${claimOf(search)} in these runs.`;
     }
@@ -177,7 +182,8 @@ function claimOf({ checks }: SystemSearch): string {
   return hasModel ? 'The invariant holds, and the calls are linearizable,' : 'The invariant holds';
 }
 
-function detailsOf(verdict: Verdict, { allowed }: SystemSearch): [head: string, text: string][] {
+function detailsOf(verdict: Verdict, search: SystemSearch): [head: string, text: string][] {
+  const { turnedOff } = search;
   const { sampled, limits, eventually, unconfirmed, growing } = verdict;
   if (verdict.verdict === 'skipped' || verdict.verdict === 'failed') return [];
   const details: [head: string, text: string][] = [];
@@ -190,10 +196,7 @@ function detailsOf(verdict: Verdict, { allowed }: SystemSearch): [head: string, 
     };
     if (sampled.length > 0) details.push(['Sampled', sampled.map(how).join('; ')]);
     if (limits.length > 0) details.push(['Limit', limits.join('; ')]);
-    const off = Object.keys(FAULT_NOUNS).filter((kind) => {
-      return kind !== 'permanentCrash' && !allowed.some((it) => it.kind === kind);
-    });
-    if (off.length > 0) details.push(["Turned off in 'faults'", off.join(', ')]);
+    if (turnedOff.length > 0) details.push(["Turned off in 'faults'", turnedOff.join(', ')]);
     const from = eventually === 'all' ? 'each state' : 'only some states';
     const never = verdict.hasLongJump ? `, and never after a jump of ${LONG_JUMP}` : '';
     const tried = `tried in one run without faults from ${from}${never}`;
@@ -202,8 +205,4 @@ function detailsOf(verdict: Verdict, { allowed }: SystemSearch): [head: string, 
   if (verdict.verdict === 'bounded') details.push(['Stopped', `${verdict.reason}`]);
   if (growing.length > 0) details.push(['Still growing', growing.join('; ')]);
   return details;
-}
-
-function listed(items: readonly string[], conjunction: string): string {
-  return [items.slice(0, -1).join(', '), items.at(-1)].filter(Boolean).join(` ${conjunction} `);
 }

@@ -23,6 +23,7 @@ import {
   type Flight,
   type Interceptor,
   type LaneOf,
+  type MessageKeeper,
   type Receiver,
   Wire,
   type WireOptions,
@@ -264,6 +265,22 @@ export class Simulation {
    */
   interceptArrivals(interceptor: Interceptor): void {
     this.#wire.interceptor = interceptor;
+  }
+
+  /**
+   * Lets a scenario make some messages reliable, so that the network only delays them.
+   * @internal
+   */
+  keepMessages(keeper: MessageKeeper): void {
+    this.#wire.keeper = keeper;
+  }
+
+  /**
+   * Whether the keeper of `keepMessages` has taken this message.
+   * @internal
+   */
+  isReliable(envelope: Envelope): boolean {
+    return this.#wire.isKept(envelope);
   }
 
   /** The number of messages sent so far. Their ids count from 0. */

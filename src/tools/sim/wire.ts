@@ -43,6 +43,18 @@ export type LaneOf = (from: Address, to: Address, kind: MessageKind, payload: Ui
 /** Takes over each message at its arrival time. It may call `deliver` later, or several times. */
 export type Interceptor = (envelope: Envelope, message: number, deliver: () => void) => void;
 
+/** Holds the messages that the network may delay, but never loses, duplicates or reorders. */
+export interface MessageKeeper {
+  /**
+   * Called for each message that is sent. To keep the message, it returns the function that the
+   * network calls at the arrival. `deliver` then puts the message into the receiver's mailbox, as
+   * often as the keeper calls it, and returns false if the receiver has refused the message.
+   */
+  keep(envelope: Envelope, deliver: () => boolean): (() => void) | undefined;
+  /** Called after each change of the network, such as the end of a cut. */
+  onNetworkChange(): void;
+}
+
 /** The last arrival scheduled on a link. It keeps simultaneous arrivals in order. */
 interface Arrival {
   at: Micros;
@@ -63,6 +75,7 @@ export class Wire implements Directory {
   /** The allocator for copies of messages and records. */
   readonly slab = new ByteSlab();
   interceptor: Interceptor | undefined;
+  keeper: MessageKeeper | undefined;
   readonly #kernel: Kernel;
   /** One policy per lane, each with its own ordering. All share the link table and counters. */
   readonly #policies: LinkPolicy[] = [];
@@ -83,6 +96,8 @@ export class Wire implements Directory {
   readonly #delays = new Map<number, Micros>();
   /** The copies that `deliverLate` has put in flight. */
   readonly #late = new Set<Envelope>();
+  /** The messages of the `keeper`, each with the function to call at its arrival. */
+  readonly #kept = new WeakMap<Envelope, () => void>();
   readonly #watchers: ((envelope: Envelope) => void)[] = [];
   readonly #arrivalWatchers: ((envelope: Envelope) => void)[] = [];
   readonly #flightWatchers: ((flight: Flight) => void)[] = [];
@@ -94,7 +109,7 @@ export class Wire implements Directory {
     this.#kernel = kernel;
     this.#hopMicros = options.hopMicros ?? 1000;
     this.table = new LinkTable(new ArrayBuffer(LinkTable.bytes(capacity)), capacity);
-    this.network = new Network(this.table, this);
+    this.network = new Network(this.table, this, () => this.keeper?.onNetworkChange());
     this.#firstPolicy = this.#policyOf(0);
   }
 
@@ -256,6 +271,10 @@ export class Wire implements Directory {
     const fate = this.#policyOf(lane).fate(fromId, toId, size, rpc, now, true, message.kind);
     const id = this.#messageCount++;
     this.#record('send', from, id, envelope);
+    if (this.keeper !== undefined && this.#offer(this.keeper, id, envelope)) {
+      this.#carry(fate.delayMicros, fromId, toId, id, envelope, lane);
+      return;
+    }
     const isLost =
       fate.copies === 0 &&
       (!this.table.isUp(fromId, toId) || this.#allows('loss', envelope, 'is lost'));
@@ -268,6 +287,30 @@ export class Wire implements Directory {
       this.#kernel.sometimes('net: duplicate');
       this.#carry(fate.duplicateDelayMicros, fromId, toId, id, envelope, undefined);
     }
+  }
+
+  /** Whether the `keeper` has taken the message. */
+  isKept(envelope: Envelope): boolean {
+    return this.#kept.has(envelope);
+  }
+
+  /** Returns true if the keeper takes the message. */
+  #offer(keeper: MessageKeeper, id: number, envelope: Envelope): boolean {
+    let deliveries = 0;
+    const onArrival = keeper.keep(envelope, () => {
+      const { now } = this.#kernel;
+      // The first delivery has ended the message's flight.
+      for (const watcher of deliveries++ > 0 ? this.#flightWatchers : []) {
+        watcher({ message: id, envelope, sentAt: now, arrivesAt: now });
+      }
+      const fromId = this.idOf(envelope.from);
+      const toId = this.idOf(envelope.to);
+      const reason = this.#admit(fromId, toId, envelope);
+      this.#noteArrival(fromId, toId, id, envelope, reason);
+      return reason === undefined;
+    });
+    if (onArrival !== undefined) this.#kept.set(envelope, onArrival);
+    return onArrival !== undefined;
   }
 
   #allows(source: string, { from, to, kind }: Envelope, outcome: string): boolean {
@@ -340,8 +383,24 @@ export class Wire implements Directory {
       this.#kernel.at(at, () => this.#arrive(fromId, toId, id, envelope, delay));
       return;
     }
+    const onArrival = this.keeper && this.#kept.get(envelope);
+    if (onArrival !== undefined) {
+      onArrival();
+      return;
+    }
     const isDropped = this.#dropped.size > 0 && this.#dropped.has(id);
     const reason = isDropped ? 'loss' : this.#admit(fromId, toId, envelope);
+    this.#noteArrival(fromId, toId, id, envelope, reason);
+  }
+
+  /** `reason` says why the message has not reached the mailbox. */
+  #noteArrival(
+    fromId: number,
+    toId: number,
+    id: number,
+    envelope: Envelope,
+    reason: DropReason | undefined,
+  ): void {
     const { hash } = this.#kernel;
     hash.fold(reason === undefined ? 1 : 2);
     hash.foldInteger(this.#kernel.now);

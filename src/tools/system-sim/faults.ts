@@ -11,11 +11,13 @@ import type { Observation } from '../../../actors/actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Envelope, Micros } from '../../../actors/ports.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
+import { usage } from '../../runtime/support/errors.js';
 import {
   DEFAULT_FAULTS,
   type SystemDefinition,
   type SystemFaults,
 } from '../../services/system/define.js';
+import { reliableNamesOf } from '../../services/system/messaging/link-kind.js';
 import { labelOf } from '../../services/system/messaging/messages.js';
 import type { Simulation } from '../sim/simulation.js';
 import { endsOf, specsOf } from './families.js';
@@ -62,6 +64,31 @@ export function allowsFault(
   return typeof allowed === 'boolean' ? allowed : actors.some((it) => allowed.includes(it));
 }
 
+/** The fields of `faults` that apply only to lossy links. */
+export const LOSSY_FAULTS: readonly (keyof SystemFaults)[] = ['loss', 'duplicate', 'reorder'];
+
+export function hasLossyLinks(system: SystemDefinition): boolean {
+  return reliableNamesOf(system).size < specsOf(system).size;
+}
+
+/**
+ * Throws `USAGE` if `faults` choose among the faults of lossy links, but the system has no such
+ * link. The search would otherwise pass without the faults that the module expects.
+ */
+export function assertFaultsApply(system: SystemDefinition): void {
+  const isChosen = LOSSY_FAULTS.some((field) => system.faults?.[field] !== undefined);
+  if (!isChosen || hasLossyLinks(system)) return;
+  const names = [...specsOf(system).keys()];
+  const wanted = LOSSY_FAULTS.filter((field) => allowsFault(system, field, names));
+  if (wanted.length === 0) return;
+  const problem = `'faults' leave ${wanted.join(', ')} on, but no link is lossy`;
+  const reason = 'every actor persists, so each message arrives exactly once';
+  const remedy =
+    "To search a protocol on a network that fails, add 'lossy: true' to defineSystem. " +
+    "Otherwise remove loss, duplicate and reorder from 'faults'";
+  throw usage(`${problem}: ${reason}. ${remedy}`);
+}
+
 /** Where a fault may strike: at an actor or on a link, and at an event type. */
 interface Site {
   readonly actors: readonly Address[];
@@ -84,6 +111,8 @@ export class AimedFaults implements FaultHooks {
   #system: SystemDefinition;
   /** The names of the actors and the families. A fault strikes a family as a whole. */
   #actors: readonly Address[];
+  /** A link between two of these is reliable. */
+  #reliable: ReadonlySet<Address>;
   /** The rate of each fault that this seed enables, in percent. */
   readonly #percents = new Map<Fault, number>();
   readonly #sources = new Map<string, { readonly random: Prng; readonly ppm: number }>();
@@ -106,6 +135,7 @@ export class AimedFaults implements FaultHooks {
     this.#recovery = recovery;
     this.#system = system;
     this.#actors = [...specsOf(system).keys()];
+    this.#reliable = reliableNamesOf(system);
     this.#seed = random.uint32();
     const share = random.pick([30, 50, 80]);
     for (const [fault, { percents }] of Object.entries(FAULTS)) {
@@ -128,6 +158,7 @@ export class AimedFaults implements FaultHooks {
     this.#workload = workload;
     this.#system = system;
     this.#actors = [...specsOf(system).keys()];
+    this.#reliable = reliableNamesOf(system);
     const isLossy = stream(this.#seed, 'loss.deploy').bernoulli(1, 2);
     if (isLossy && this.#sim.kernel.choices.allowsGroup('loss.deploy')) {
       this.#lostBefore = this.#sim.messageCount;
@@ -149,6 +180,7 @@ export class AimedFaults implements FaultHooks {
     this.#inject('permanent', site, (random) => this.#crash(actor, step, random, 'permanent'));
     this.#inject('crash', site, (random) => this.#crash(actor, step, random, 'crash'));
     this.#inject('pause', site, (random) => this.#pause(actor, random));
+    if (this.#reliable.size === this.#actors.length) return;
     this.#inject('partition', site, (random) => this.#partition(actor, random));
   }
 
@@ -169,7 +201,7 @@ export class AimedFaults implements FaultHooks {
     const ends = endsOf(envelope);
     const link = `${ends.from}\n${ends.to}`;
     const pass = (): unknown => this.#stalled.get(link)?.push(deliver) ?? deliver();
-    // The messages of a named actor to itself are reliable, but not those within a family.
+    // No fault strikes the messages of a named actor to itself, unlike those within a family.
     if (this.#percents.size === 0 || ends.from === to) {
       pass();
       return;
@@ -183,14 +215,19 @@ export class AimedFaults implements FaultHooks {
       this.#sim.dropMessage(id);
       arrive();
     };
-    const isLostInDeploy = id < this.#lostBefore && this.#allows('loss', site.actors);
+    const isLossy = !this.#sim.isReliable(envelope);
+    const isLostInDeploy = isLossy && id < this.#lostBefore && this.#allows('loss', site.actors);
     if (isLostInDeploy) lose();
-    if (isLostInDeploy || this.#inject('loss', site, lose)) return;
+    if (isLostInDeploy || (isLossy && this.#inject('loss', site, lose))) return;
     this.#inject('stall', site, (random) => {
       if (this.#stalled.has(link)) return;
       report('is delayed, and so are the messages after it');
       this.#stall(link, to, random);
     });
+    if (!isLossy) {
+      pass();
+      return;
+    }
     this.#inject('duplicate', site, (random) => {
       report('is duplicated');
       const isLate = this.#allows('reorder', site.actors) && random.bernoulli(2, 3);
@@ -314,6 +351,12 @@ export class AimedFaults implements FaultHooks {
     this.#isPartitioned = true;
     this.#report('', '');
     this.#sim.network.partition([inside, all.filter((it) => !inside.includes(it))]);
+    // A cut delays the messages of a reliable link, which `faults` may forbid.
+    for (const from of this.#reliable) {
+      for (const to of this.#reliable) {
+        if (!this.#allows('stall', [from, to])) this.#sim.network.mend(from, to);
+      }
+    }
     this.#repairLater(random, () => {
       this.#isPartitioned = false;
       this.#sim.network.heal();

@@ -6,7 +6,7 @@ import { DELAY_MICROS_MAX } from '../../services/system/stepping/stepper.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { StoryStyle } from '../sim/story/story.js';
 import { specsOf } from './families.js';
-import { AimedFaults, isFaultSource } from './faults.js';
+import { AimedFaults, assertFaultsApply, isFaultSource } from './faults.js';
 import { isIdle, Recovery } from './recovery.js';
 import { SimulatedSystem } from './simulated-system.js';
 import { SYSTEM_STORY } from './story.js';
@@ -45,7 +45,7 @@ export function calmScenario(system: SystemDefinition): Scenario {
   });
 }
 
-/** The scenario of the search. Throws `USAGE` if a stub is missing. */
+/** The scenario of the search. Throws `USAGE` if a stub is missing, or `faults` cannot apply. */
 export function searchScenario(system: SystemDefinition, tools: RunTools = {}): SearchScenario {
   const requests = requestsOf(system);
   return storyScenario(system, (world) => {
@@ -58,6 +58,7 @@ export function storyScenario(
   system: SystemDefinition,
   start: (world: World) => Goal,
 ): SearchScenario {
+  assertFaultsApply(system);
   return {
     ...scenarioOf(system, start),
     isScripted: true,

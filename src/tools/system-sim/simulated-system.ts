@@ -1,5 +1,5 @@
 /** One run of a user's system in the simulator: its actors, their stubs, and the user's checks. */
-import type { AnyMachineSnapshot } from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { copyData } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
@@ -13,6 +13,7 @@ import { loadMembers, type StoredMembers } from '../../services/system/families/
 import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import type { SystemNames } from '../../services/system/messaging/addresses.js';
+import type { Step } from '../../services/system/stepping/stepper.js';
 import { decodeRecord, readRecord } from '../../services/system/storage/records.js';
 import { type Row, WriteReader } from '../../services/system/storage/rows.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
@@ -24,6 +25,7 @@ import { DeployLoader } from './deploy-loader.js';
 import { actorOf, hasRestartSteps, isFamily, laneOf, simulatedNames, specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
 import { Linearizability } from './linearizability.js';
+import { ReliableQueues } from './reliable-queues.js';
 import { narrateLosses } from './story.js';
 import { Stubs } from './stubs.js';
 import { rejectionReporter, type SystemRun } from './system-run.js';
@@ -36,6 +38,7 @@ export class SimulatedSystem {
   readonly application: Application;
   readonly checks: Checks;
   readonly linearizability: Linearizability | undefined;
+  readonly queues: ReliableQueues;
   readonly #run: SystemRun;
   readonly #sim: Simulation;
   readonly #names: SystemNames;
@@ -69,6 +72,7 @@ export class SimulatedSystem {
       system.linearizable &&
       (earlier?.linearizability?.continueIn(run) ?? new Linearizability(run, system.linearizable));
     if (earlier !== undefined) earlier.#end(system);
+    this.queues = earlier?.queues.continueIn(run) ?? new ReliableQueues(run);
     this.#deploy = earlier && new DeployLoader(run, earlier.#run.system);
     // A stub may change the memory.
     const onRun = (): void => this.#check();
@@ -113,7 +117,7 @@ export class SimulatedSystem {
   #spawn(name: Address, spec: SystemActor): void {
     const { machine, persist } = spec;
     const isFamily = this.#names.families.has(name);
-    const noteLosses = narrateLosses(this.#sim, name, spec, () => this.#isReplaced);
+    const noteLosses = narrateLosses(this.#run, name, spec, () => this.#isReplaced);
     const onStep = (instance: Address, step: Observation): void => {
       noteLosses(instance, step);
       this.#watchStep?.(instance, step);
@@ -131,8 +135,9 @@ export class SimulatedSystem {
       ? partitionBinding(spec, hostOf, (records) => this.#loadMembers(name, spec, records))
       : machineBinding(spec, hostOf, (record) => this.#loadActor(name, spec, record));
     const observe = (step: Observation): void => (isFamily ? undefined : onStep(name, step));
+    const queued = this.queues.wrap(name, binding);
+    const wrapped = this.#faults?.wrap?.(name, queued) ?? queued;
     // With one input in each turn, each step of a persistent actor has a record of its own.
-    const wrapped = this.#faults?.wrap?.(name, binding) ?? binding;
     const options = { observe, turnInputsMax: 1, mayThrow: !this.#run.isChecked };
     const { disk } = this.#sim.actorNames().includes(name)
       ? this.#sim.actor(name).startWith(wrapped, options)
@@ -214,18 +219,7 @@ export class SimulatedSystem {
       onDeployed: this.#deploy && (() => this.#deploy?.pending.delete(context.name)),
       log: (name, ...values) => sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),
       onMicrostep: (event, transitions) => run.coverage.noteEvent(event.type, transitions),
-      run: (name, step, event) => {
-        const activity = event
-          ? `the step of '${name}' for '${eventName(event.type)}'`
-          : `the start of '${name}'`;
-        try {
-          return run.watched(activity, () => withGlobals(step));
-        } catch (error) {
-          sim.narrate(name, `${event === undefined ? 'starts' : causeText(event)}: throws`);
-          run.violate('exception', `${name}: ${run.errorText(error)}`, [name]);
-          throw error;
-        }
-      },
+      run: (name, step, event) => this.#step(name, event, () => withGlobals(step)),
       invoke: (name, invoke, listener) => {
         return this.#stubs.start({ name, spec, context, invoke, listener, random: stubRandom });
       },
@@ -245,13 +239,20 @@ export class SimulatedSystem {
       // The exception has already failed the run.
       reportException: () => {},
       publishFailure: () => {},
-      reportDrop: (message) => sim.narrate(context.name, `has ${message}`),
+      reportDrop: (message) => {
+        if (!this.queues.isHandling(context.name)) sim.narrate(context.name, `has ${message}`);
+      },
       open: (count) => {
         memberCount = count;
         // A restart changes the result of `isDown`, and may have removed the members.
         this.#check();
       },
-      addMember: (membersMax) => memberCount < membersMax && ++memberCount > 0,
+      addMember: (membersMax) => {
+        const isFull = memberCount >= membersMax;
+        if (isFull) this.queues.noteDeadLetter(context.name, 'the family is full');
+        else memberCount++;
+        return !isFull;
+      },
       removeMember: () => memberCount--,
       observe: (name, before, event, after, effects) => {
         const step = { now: sim.now, before, event, after, effects };
@@ -262,6 +263,24 @@ export class SimulatedSystem {
         sim.kernel.record(name, { type: 'transition', event: event.type, from, to });
       },
     };
+  }
+
+  /** Calls the user's code. `event` is undefined at a start. */
+  #step(name: Address, event: AnyEventObject | undefined, advance: () => Step): Step {
+    const run = this.#run;
+    const activity = event
+      ? `the step of '${name}' for '${eventName(event.type)}'`
+      : `the start of '${name}'`;
+    try {
+      const step = run.watched(activity, advance);
+      this.queues.noteStep(name, event, step[1]);
+      return step;
+    } catch (error) {
+      this.#sim.narrate(name, `${event === undefined ? 'starts' : causeText(event)}: throws`);
+      this.queues.noteException(name, event);
+      run.violate('exception', `${name}: ${run.errorText(error)}`, [name]);
+      throw error;
+    }
   }
 
   #noteRemoval(member: Address): void {

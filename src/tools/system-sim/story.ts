@@ -7,6 +7,7 @@ import type { SystemFamily } from '../../services/system/define.js';
 import { FAMILY_TAG } from '../../services/system/families/partition.js';
 import { CREATION } from '../../services/system/instance.js';
 import { APPLICATION, isReplyAddress } from '../../services/system/messaging/addresses.js';
+import { reliableNamesOf } from '../../services/system/messaging/link-kind.js';
 import { senderIfAny } from '../../services/system/messaging/peers.js';
 import type { Effect } from '../../services/system/stepping/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
@@ -15,6 +16,7 @@ import type { StoryStyle } from '../sim/story/story.js';
 import { actorOf, endsOf } from './families.js';
 import { flowOf } from './flow.js';
 import { selectRows } from './influence.js';
+import type { SystemRun } from './system-run.js';
 import { messageText, statePhrase, stateText, stepText } from './words.js';
 
 /** The context of each snapshot as it was at the end of its step. */
@@ -77,10 +79,10 @@ function narrateCut(sim: Simulation, envelope: Envelope): boolean {
   return true;
 }
 
-/** Adds a row for an arriving message that causes no step. */
+/** Adds a row for an arriving message that causes no step. The queue narrates a reliable one. */
 export function narrateArrival(sim: Simulation, envelope: Envelope): void {
   const { narrator } = sim.kernel;
-  if (narrator === undefined || narrateCut(sim, envelope)) return;
+  if (narrator === undefined || sim.isReliable(envelope) || narrateCut(sim, envelope)) return;
   const status = sim.state<AnyMachineSnapshot>(envelope.to)?.status;
   if (status === 'active') return;
   const { from, to } = endsOf(envelope);
@@ -94,12 +96,15 @@ export function narrateArrival(sim: Simulation, envelope: Envelope): void {
  * `isReplaced` says whether a deploy has ended the actor's module.
  */
 export function narrateLosses(
-  sim: Simulation,
+  { sim, system }: SystemRun,
   name: Address,
   { persist, expireAfterMs }: SystemFamily,
   isReplaced: () => boolean,
 ): (instance: Address, step: Observation) => void {
   if (sim.kernel.narrator === undefined) return () => {};
+  const reliable = reliableNamesOf(system);
+  const isReliable = (to: Address): boolean => reliable.has(name) && reliable.has(actorOf(to));
+  /** The messages on lossy links that have yet to leave. */
   const unsent: string[] = [];
   const textOf = ({ payload, to }: Pick<Envelope, 'payload' | 'to'>): string =>
     `${messageText(payload)} to ${to}`;
@@ -107,7 +112,7 @@ export function narrateLosses(
   /** The members that have finished, and that `expireAfterMs` may have removed since. */
   const expiring = new Set<Address>();
   sim.watchSends((envelope) => {
-    if (envelope.from !== name || isReplaced()) return;
+    if (envelope.from !== name || isReplaced() || isReliable(envelope.to)) return;
     if (unsent[0] === textOf({ ...envelope, ...endsOf(envelope) })) unsent.shift();
     if (envelope.to !== APPLICATION) narrateCut(sim, envelope);
   });
@@ -124,6 +129,8 @@ export function narrateLosses(
       sim.narrate(instance, 'had crashed before its last step was on disk');
     }
     lastStates.set(instance, state);
-    for (const it of effects as Effect[]) if (it.type === 'send') unsent.push(textOf(it));
+    for (const effect of effects as Effect[]) {
+      if (effect.type === 'send' && !isReliable(effect.to)) unsent.push(textOf(effect));
+    }
   };
 }

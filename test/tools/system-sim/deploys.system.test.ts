@@ -117,7 +117,7 @@ test('sim --from: messages in flight reach the new code, unless faults may lose 
   t.match(await search(t, first, pipeline('cents', invariant)), {
     failure: { detail: /an old message/ },
   });
-  const lossy = pipeline('euros', `${ALL_ARRIVE}, faults: { ...NONE, loss: true }`);
+  const lossy = pipeline('euros', `${ALL_ARRIVE}, lossy: true, faults: { ...NONE, loss: true }`);
   t.match(await search(t, first, lossy), { failure: { invariant: 'eventually' } });
 });
 

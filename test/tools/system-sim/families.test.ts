@@ -11,7 +11,7 @@ const NONE = { loss: false, duplicate: false, reorder: false, delay: false, cras
 
 /** Returns the distinct failures of the first seeds, and the story of the first one. */
 function search(config: any, seeds = 40) {
-  const scenario = searchScenario(defineSystem(config));
+  const scenario = searchScenario(defineSystem({ lossy: true, ...config }));
   const runs = Array.from({ length: seeds }, (_, seed) => simulate({ scenario, seed }));
   const seed = runs.findIndex(({ violations }) => violations.length > 0);
   return {

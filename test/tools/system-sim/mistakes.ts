@@ -37,12 +37,12 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
       step: /gets pay from application#\d.* runs charge.* runs charge.*was charged twice/,
     },
     'the stock ignores the size of an order': {
-      edit: ['+ event.count <= ITEMS', '< ITEMS'],
-      step: /holds = \{\w: 2, \w: 1\}.*oversold/,
+      edit: ['event.count <= context.left', 'context.left > 0'],
+      step: /gets hold\(count 2\) from order#\w: left = -1.*oversold/,
     },
-    'a release is sent only once': {
-      edit: [/after: .*'releasing', reenter.*/, ''],
-      step: /→ releasing; .*sends release to stock.*a hold is unpaid/,
+    'an expired order does not release its items': {
+      edit: ["900000: 'released'", "900000: 'soldOut'"],
+      step: /\(after 900000\): holding → soldOut.*a hold is unpaid/,
     },
   },
   'examples/paxos.ts': {
@@ -69,17 +69,16 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
     },
   },
   'examples/chat.ts': {
-    'a room appends a repeated post': {
-      edit: ["guard: 'isNew', ", ''],
-      step: /(room#\w+ gets post\([^)]*\)).*\1/,
+    'the posts of the chat may be lost': {
+      edit: ['export default defineSystem({', '$& lossy: true,'],
+      step: /(drops|misses|could send) post|post\([^)]*\) from server to \S+ is (lost|dup|delayed)/,
     },
     'a room does not store its lines': {
-      edit: ['machine: room, persist: true', 'machine: room'],
+      edit: [
+        'machine: room, persist: true } },',
+        'machine: room } }, faults: { loss: false, duplicate: false, reorder: false, crash: ["room"] },',
+      ],
       step: /room\S* (crashes|restarts)/,
-    },
-    'the server never repeats a post': {
-      edit: ["target: 'idle', actions: 'sendOldest'", "target: 'idle'"],
-      step: /server times out \(after 500\)/,
     },
   },
   'examples/kv-server.ts': {

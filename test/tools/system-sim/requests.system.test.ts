@@ -120,9 +120,10 @@ for (const [name, { edit }] of firstOrRest(CHECKOUT_MISTAKES)) {
 test("sim: the guide's shop passes, and names its requests", async (t) => {
   const passed = await conclaveHere(['sim', fileWith(t, SHOP), '--seeds', '1..50']);
   t.match(passed, { code: 0, stdout: /^Requests: order \(add, pay\)\n.*never reached: none/ms });
+  t.match(passed.stdout, /^Faults: delay, crash$.*^Assumed: .* stock and .*^Add 'lossy: true'/ms);
 });
 
-test("sim: a duplicated take breaks the guide's invariant, and nothing else does", async (t) => {
+test("sim: a large order breaks the guide's invariant, and nothing else does", async (t) => {
   const { files } = examplesOf(GUIDE);
   const checked = SHOP.replace(/\}\);\n$/, `${files.get('shop-invariant.js')}});`);
   const story = `${/```text story=shop.js\n(.*?)```/s.exec(GUIDE)?.[1]}`;
@@ -130,7 +131,7 @@ test("sim: a duplicated take breaks the guide's invariant, and nothing else does
     code: 1,
     stdout: story,
   });
-  const fixed = checked.replace('  requests:', 'faults: { duplicate: false }, requests:');
+  const fixed = checked.replace("{ type: 'add', name: 'tea' }", '{ send: $&, times: 5 }');
   t.match(await conclaveHere(['sim', fileWith(t, fixed), '--seeds', '1..100']), { code: 0 });
 });
 

@@ -12,9 +12,9 @@ const TASK = { scenario: 'a', nodes: 1, durationMicros: 0 };
 export const x: any = xstate;
 export const NONE = { loss: false, duplicate: false, reorder: false, delay: false, crash: false };
 
-/** Returns the distinct failures and the summary. By default, the system has no faults. */
+/** Returns the distinct failures and the summary. By default: no faults, and lossy links. */
 export function search(config: any, { first = 1, seeds = 1 } = {}) {
-  const system = defineSystem({ faults: NONE, ...config });
+  const system = defineSystem({ lossy: true, faults: NONE, ...config });
   const scenario = searchScenario(system);
   const totals = new SeedTotals();
   const failures = new Set<string>();
@@ -37,7 +37,7 @@ export const actorOf = (config: object, more = {}) => ({
 
 /** Returns the explanations of the first failing seeds, and checks that each one replays. */
 export function explained(config: any, wanted = 1) {
-  const scenario = searchScenario(defineSystem(config));
+  const scenario = searchScenario(defineSystem({ lossy: true, ...config }));
   const found = [];
   for (let seed = 1; seed <= 1000 && found.length < wanted; seed++) {
     const { explanation } = runSeed({ ...TASK, seed, explain: 'shrunk' }, undefined, scenario);

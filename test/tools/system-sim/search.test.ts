@@ -12,7 +12,7 @@ const NONE = { loss: false, duplicate: false, reorder: false, delay: false, cras
 
 /** Returns the distinct failures of the first seeds. */
 function failuresOf(config: SystemConfig<any>, seeds = 30): string[] {
-  const scenario = searchScenario(defineSystem(config));
+  const scenario = searchScenario(defineSystem({ lossy: true, ...config }));
   const runs = Array.from({ length: seeds }, (_, seed) => simulate({ scenario, seed }));
   return [...new Set(runs.flatMap(({ violations }) => violations[0]?.detail ?? []))];
 }
@@ -77,7 +77,7 @@ test('search: a name in a list allows faults in the messages from and to that ac
   for (const [field, fault] of Object.entries(faultOfField)) {
     const affectsLink = (name: string): boolean => {
       const faults = { ...NONE, [field]: [name] };
-      const scenario = searchScenario(defineSystem({ actors: all, faults }));
+      const scenario = searchScenario(defineSystem({ lossy: true, actors: all, faults }));
       const sources = new Set<string>();
       const watch = ({ kernel }: Simulation): void => {
         kernel.choices.watcher = ({ source }) => sources.add(source);

@@ -112,6 +112,7 @@ function resultOf(report: SimReport): SystemSearch {
   const sentences = [
     list('The search has failed', unmet),
     report.isIdle ? NOTHING_TESTED : `No violation in ${lastSeed.toLocaleString('en-US')} runs.`,
+    ...(report.assumption ?? []),
     unreached.length > 0 &&
       `Never reached: ${plural(unreached.length, 'state')}, dotted in the charts.`,
     list('Events handled but never sent', report.unsent),

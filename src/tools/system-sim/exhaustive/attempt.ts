@@ -89,6 +89,8 @@ export class Attempt {
   readonly sampled = new Set<SampledKind>();
   /** Whether a state has lost an abandoned invoke to `EQUAL_ORPHANS_MAX`. */
   hasLimitedOrphans = false;
+  /** Whether two equal messages in a reliable queue have kept the search from a move. */
+  hasLimitedQueues = false;
   /** Whether any state has passed `within`. */
   hasPassedWithin = false;
   /** The model of the next attempt. Once it is set, the results of this attempt are void. */

@@ -1,7 +1,8 @@
 /**
- * Tries `eventually` from a state. The faults and the requests stop, lossy links lose their
- * messages, and the actors run with their real delays, also outside of `within`. This is a quick
- * filter: if the run fails, the simulator decides.
+ * Tries `eventually` from a state. The faults and the requests stop, links with `loss` lose their
+ * messages, and the actors run with their real delays, also outside of `within`. The reliable
+ * messages of an actor that has crashed permanently never arrive. This is a quick filter: if the
+ * run fails, the simulator decides.
  */
 import type { Micros } from '../../../../actors/ports.js';
 import { stream } from '../../../runtime/random/prng.js';
@@ -114,19 +115,22 @@ export class CalmRuns {
     this.#memory = memory;
     this.#steps = 0;
     this.#queue = [];
+    const arrives = ({ link, from }: Message): boolean => {
+      return !link.loses && !(link.isReliable && nodes[from]?.isLost);
+    };
     this.#actors = nodes.map((node) => {
       const { local, timers, invokes, inbox, isLost } = node;
       if (isLost) return { local, isDown: true, dues: [], tasks: [] };
       const { actor } = local;
       if (node.mode !== 'up' && attempt.roster.isMember(actor) && !attempt.specs[actor]?.persist) {
-        this.#queue.push(...inbox.filter(({ link }) => !link.loses));
+        this.#queue.push(...inbox.filter(arrives));
         return { local: steps.absent(actor, local), isDown: false, dues: [], tasks: [] };
       }
       const dues = Array.from(local.state.timers.values(), ({ delayMicros }) => now + delayMicros);
       if (local.expiry !== undefined) dues.push(now + local.expiry);
       for (const { at, wait } of timers) if (!Number.isNaN(wait)) dues[at] = now + wait;
       const tasks = invokes.map((invoke): Task => ({ kind: 'invoke', actor: local.actor, invoke }));
-      this.#queue.push(...inbox.filter(({ link }) => !link.loses), ...tasks);
+      this.#queue.push(...inbox.filter(arrives), ...tasks);
       return { local, isDown: false, dues, tasks };
     });
     return nodes.every(({ mode, isStored, isLost }, at) => {

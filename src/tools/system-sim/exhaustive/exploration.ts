@@ -21,6 +21,8 @@ export interface Exploration {
   reads: LoadReads;
   /** Whether the search has dropped an abandoned invoke because of `EQUAL_ORPHANS_MAX`. */
   hasLimitedOrphans: boolean;
+  /** Whether it has left out a move because a reliable queue held two equal messages. */
+  hasLimitedQueues: boolean;
   /** Whether the module has `within`, and whether it lists any request. */
   hasWithin: boolean;
   hasRequests: boolean;
@@ -55,6 +57,7 @@ export const NOTHING_EXPLORED: Readonly<Exploration> = {
   sampled: [],
   reads: {},
   hasLimitedOrphans: false,
+  hasLimitedQueues: false,
   hasWithin: false,
   hasRequests: false,
   hasLongJump: false,

@@ -11,7 +11,7 @@ import { invokesOf, isPromise } from '../../../services/system/supported.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
 import { type Counters, FACTS } from '../coverage.js';
 import { actorOf, specsOf } from '../families.js';
-import { allowsFault } from '../faults.js';
+import { allowsFault, hasLossyLinks } from '../faults.js';
 import type { RunTools } from '../system-run.js';
 import { Attempt, type Model } from './attempt.js';
 import { Budget, MEMBER_COLUMNS_MAX } from './budget.js';
@@ -238,6 +238,7 @@ class Explorer implements SearchListener {
     const { names, model } = this.#attempt;
     const { share } = this.#budget;
     if (model.countsDuplicates || !allowsFault(this.#system, 'duplicate', names)) return false;
+    if (!hasLossyLinks(this.#system)) return false;
     if (this.result.bound === undefined && share > FREE_DUPLICATES_SHARE) return true;
     if (!this.result.hasRequests || share < this.#lookedAt + ENDLESS_DUPLICATES.share) return false;
     this.#lookedAt = share;
@@ -303,12 +304,13 @@ class Explorer implements SearchListener {
 
   #update(): void {
     const { result } = this;
-    const { sampled, coverage, hasLimitedOrphans } = this.#attempt;
+    const { sampled, coverage, hasLimitedOrphans, hasLimitedQueues } = this.#attempt;
     Object.assign(result, {
       visited: this.#search.states,
       spent: Math.min(1, this.#budget.share),
       sampled: [...new Set([...result.sampled, ...sampled])],
       hasLimitedOrphans: result.hasLimitedOrphans || hasLimitedOrphans,
+      hasLimitedQueues: result.hasLimitedQueues || hasLimitedQueues,
       hasLongJump: result.hasLongJump || this.#search.hasLongJump,
       isIdle: coverage.isIdle,
       sent: coverage.sent,

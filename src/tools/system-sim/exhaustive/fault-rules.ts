@@ -1,6 +1,7 @@
 /** What a system's `faults` allow for each actor and link. `Roster` numbers the actors. */
 import type { Micros } from '../../../../actors/ports.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
+import { reliableNamesOf } from '../../../services/system/messaging/link-kind.js';
 import { GOOD_DISK } from '../../sim/disk.js';
 import { allowsFault } from '../faults.js';
 import { STUB_MICROS_MAX } from '../stubs.js';
@@ -19,10 +20,12 @@ export interface ActorRules {
 }
 
 export interface LinkRules {
+  /** Its messages outlast crashes. Such a link neither loses, duplicates nor reorders. */
+  readonly isReliable: boolean;
   readonly loses: boolean;
   readonly duplicates: boolean;
   readonly reorders: boolean;
-  /** Its messages are never late. */
+  /** Its messages are never late, apart from reliable ones while one of their ends is down. */
   readonly isTimely: boolean;
   /** A message that arrives later after its step is late. */
   readonly microsMax: Micros;
@@ -46,12 +49,15 @@ export class FaultRules {
       isTimely: !allowsFault(system, 'delay', [name]),
       stubMicrosMax: syncOf(name) + STUB_MICROS_MAX,
     }));
+    const reliable = reliableNamesOf(system);
     const rulesOf = (from: string, to: string): LinkRules => {
       const ends = [from, to];
-      // The messages of a named actor to itself are reliable, but not those within a family.
-      const hasFaults = from !== to || roster.isFamily(roster.numberOf(to));
+      const isReliable = reliable.has(from) && reliable.has(to);
+      // The messages of a named actor to itself bypass the network, but not those within a family.
+      const hasFaults = !isReliable && (from !== to || roster.isFamily(roster.numberOf(to)));
       const reorders = hasFaults && allowsFault(system, 'reorder', ends);
       return {
+        isReliable,
         loses: hasFaults && allowsFault(system, 'loss', ends),
         duplicates: hasFaults && allowsFault(system, 'duplicate', ends),
         reorders,
@@ -70,9 +76,15 @@ export class FaultRules {
     return this.#links[this.#roster.ownerOf(from)]?.[this.#roster.ownerOf(to)] as LinkRules;
   }
 
-  /** Whether the network may lose each message from another actor to this actor or family. */
-  losesAllTo(to: number): boolean {
+  /**
+   * Whether the downtime of an actor or a family could make it miss a message from another actor
+   * that the network could not have lost. A reliable message waits instead.
+   */
+  mayMissMessages(to: number): boolean {
     const self = this.#roster.isFamily(to) ? -1 : to;
-    return this.#actors.every((_, from) => from === self || this.link(from, to).loses);
+    return this.#actors.some((_, from) => {
+      const { loses, isReliable } = this.link(from, to);
+      return from !== self && !loses && !isReliable;
+    });
   }
 }

@@ -37,8 +37,10 @@ export class HeldActor implements TimersPort {
   readonly timers = new Map<string, HeldTimer>();
   /** All stages of the actor's stubs so far. */
   readonly stages: HeldStage[] = [];
-  /** The time since which the actor's messages no longer leave, because it is about to crash. */
+  /** The time since which only reliable messages leave the actor, because it is about to crash. */
   crashingSince: Micros | undefined;
+  /** The time at which the current incarnation started. */
+  startedAt: Micros = 0;
   readonly #sim: Simulation;
   #context: SimPortContext | undefined;
   #sampler: Sampler | undefined;
@@ -78,6 +80,7 @@ export class HeldActor implements TimersPort {
     const ports = (given: PortContext) => {
       const context = given as SimPortContext;
       this.#context = context;
+      this.startedAt = this.#sim.now;
       this.timers.clear();
       this.#sim.disk(this.name).setFaults(this.#cancels ? {} : { syncMicrosMin: 0 });
       const stream = (name: string): Prng => this.#steered(context.stream(name));

@@ -27,7 +27,7 @@ export interface LinkKind {
   arrivals(inFlight: Messages): { readonly at: number; readonly lost: number }[];
 }
 
-/** Without `loss` and `reorder`. Only the oldest message can arrive. */
+/** A reliable link, or one without `loss` and `reorder`. Only the oldest message can arrive. */
 const QUEUE: LinkKind = {
   keepsDelivered: false,
   send: (inFlight, message) => [...inFlight, message],
@@ -83,6 +83,14 @@ export function withMessage(inbox: Messages, message: Message): Messages {
   const before = inbox.filter(({ from }) => from === message.from);
   const after = message.linkKind.send(before, message);
   return after === before ? inbox : inbox.toSpliced(start, before.length, ...after);
+}
+
+const NO_SENDERS: readonly number[] = [];
+
+/** Returns the senders whose reliable queues in an inbox hold two equal messages. */
+export function repeatingSendersIn(inbox: Messages): readonly number[] {
+  const repeated = inbox.filter((it, at) => it.link.isReliable && inbox.indexOf(it) < at);
+  return repeated.length === 0 ? NO_SENDERS : repeated.map(({ from }) => from);
 }
 
 export interface Arrival {

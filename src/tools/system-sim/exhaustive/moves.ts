@@ -27,7 +27,7 @@ export interface Move {
   readonly node: Node | undefined;
   /** The first step of the member, if the move creates it. */
   readonly creation?: Sampled<Outcome> | undefined;
-  /** The move drops a message to an absent member. Only a full family allows that. */
+  /** The move refuses a message to an absent member. Only a full family allows that. */
   readonly isRefusal?: boolean;
   /** For a family's crash: whether the move needs a member that keeps a deadline, or none. */
   readonly needsDeadline?: boolean;
@@ -155,8 +155,9 @@ export class Moves {
     for (const { message, without, withCopy } of arrivalsIn(node.inbox)) {
       const { link, linkKind, to: actor } = message;
       const action = { kind: 'deliver', message, isKept: false } as const;
-      // The actor misses the message. On a lossy link, that is a loss (reduction 1).
-      if ((node.isDown || mayRefuse) && !link.loses) {
+      // The actor misses the message. With `loss`, that is a loss (reduction 1). A reliable message
+      // waits for an actor that is down, and becomes a dead letter in a full family.
+      if ((node.isDown ? !link.isReliable : mayRefuse) && !link.loses) {
         const after = nodes.of({ ...node, inbox: without });
         yield { actor, action, node: after, sends: [], isRefusal: !node.isDown };
       }
@@ -262,8 +263,9 @@ export class Moves {
     if (isTimed || readsDown || mode === 'crashing' || nodes.keepsDeadlines(local)) return true;
     // The time of a member's removal also passes while its family is down.
     if (attempt.specs[local.actor]?.expireAfterMs !== undefined) return true;
+    if (attempt.rules.mayMissMessages(local.actor)) return true;
     // The network never loses an actor's messages to itself.
-    return !attempt.rules.losesAllTo(local.actor) || inbox.some(({ from }) => from === local.actor);
+    return inbox.some(({ from, link }) => from === local.actor && !link.isReliable);
   }
 
   /** The restart itself handles the timers whose kept deadlines have passed. */
@@ -333,7 +335,8 @@ export class Moves {
     const { attempt, nodes } = this.#parts;
     const { actor, action, creation } = start;
     const { result: outcome, sample } = step ?? {};
-    const sends = after?.mode === 'crashing' ? [] : sendsOf({ creation, outcome });
+    const all = sendsOf({ creation, outcome });
+    const sends = after?.mode === 'crashing' ? leftAtCrash(all, 0) : all;
     const whole = {
       actor,
       action,
@@ -346,10 +349,10 @@ export class Moves {
     const { mayRestart, mayStayDown } = attempt.rules.actor(actor);
     if (after === undefined || !(mayRestart || mayStayDown)) return [whole];
     const cut = sends.flatMap(({ link }, count) => {
-      if (link.loses) return [];
+      if (link.loses || link.isReliable) return [];
       return {
         ...whole,
-        sends: sends.slice(0, count),
+        sends: leftAtCrash(sends, count),
         node: nodes.of({ ...after, mode: 'crashing' }),
       };
     });
@@ -364,6 +367,11 @@ export function sendsOf({
 }: Pick<Move, 'creation' | 'outcome'>): readonly Message[] {
   const sends = outcome?.sends ?? [];
   return creation === undefined ? sends : [...creation.result.sends, ...sends];
+}
+
+/** Returns the messages before a crash at this position, and the reliable ones, which are stored. */
+function leftAtCrash(sends: readonly Message[], position: number): Message[] {
+  return sends.filter(({ link }, at) => at < position || link.isReliable);
 }
 
 /** Keeps the first of the moves that have the same result and the same group (reduction 2). */

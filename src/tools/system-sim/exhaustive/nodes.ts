@@ -11,7 +11,7 @@ import { EQUAL_ORPHANS_MAX } from './budget.js';
 import type { CheckResults, Job } from './check-results.js';
 import type { DeadMessages } from './dead-messages.js';
 import { Interned } from './fingerprint.js';
-import { type Message, withMessage } from './links.js';
+import { type Message, repeatingSendersIn, withMessage } from './links.js';
 import type { Local, Outcome, StubResult } from './local-steps.js';
 
 export interface PendingTimer {
@@ -29,8 +29,8 @@ export type PendingInvoke = Job | StubResult;
 export interface NodeParts {
   readonly local: Local;
   /**
-   * A `crashing` actor is about to crash, and its messages no longer leave. A `down` actor can
-   * restart, and a `dead` one cannot. A member has the mode of its family.
+   * A `crashing` actor is about to crash, and only its reliable messages still leave. A `down`
+   * actor can restart, and a `dead` one cannot. A member has the mode of its family.
    */
   readonly mode: 'up' | 'crashing' | 'down' | 'dead';
   /** The member's family has restarted, but has yet to start the member from its record. */
@@ -52,6 +52,8 @@ export interface Node extends NodeParts {
   readonly isDown: boolean;
   /** The actor has crashed for ever, or is about to. */
   readonly isLost: boolean;
+  /** The senders whose reliable queues to the actor hold two equal messages. */
+  readonly repeatingSenders: readonly number[];
   /** The known nodes with one more message. */
   readonly plus: Map<Message, Node>;
 }
@@ -106,6 +108,7 @@ export class Nodes {
         inbox,
         isDown,
         isLost,
+        repeatingSenders: repeatingSendersIn(inbox),
         plus,
       };
     });
@@ -189,7 +192,10 @@ export class Nodes {
     return { ...kept, mode, isStored: false, invokes: [], orphans };
   }
 
-  /** Returns the node after some time. A message or an orphan that cannot be late is lost. */
+  /**
+   * Returns the node after some time. An orphan that cannot be late is lost, and so is such a
+   * message, unless it is reliable.
+   */
   afterTime(node: Node, micros: Micros): Node {
     const isRunning = !node.isDown || this.keepsDeadlines(node.local);
     const timers = node.timers.map((it) => ({ ...it, wait: Math.max(0, it.wait - micros) }));
@@ -198,7 +204,7 @@ export class Nodes {
       ...node,
       timers: isRunning ? timers : node.timers,
       orphans: isTimely ? [] : node.orphans,
-      inbox: node.inbox.filter(({ link }) => !link.isTimely),
+      inbox: node.inbox.filter(({ link }) => link.isReliable || !link.isTimely),
     });
   }
 

@@ -23,7 +23,7 @@ const LETTERS = {
   timer: 't',
   /** A stub runs, or its result arrives. Its number counts both for the actor or the family. */
   stub: 's',
-  /** The actor is about to crash. This number of its last messages never leave, nor later ones. */
+  /** The actor is about to crash. Its last N messages on lossy links stay, and so do later ones. */
   unsent: 'u',
   crash: 'c',
   permanentCrash: 'p',

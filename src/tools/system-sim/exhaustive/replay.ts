@@ -153,7 +153,8 @@ class Replay {
       arrive,
       fate: 'pending',
     };
-    if (this.#heldOf(from)?.crashingSince !== undefined) this.#lose(message, 'will not leave');
+    const isCrashing = this.#heldOf(from)?.crashingSince !== undefined;
+    if (isCrashing && !link.isReliable) this.#lose(message, 'will not leave');
     else getOrAdd(this.#links, `${from} ${to}`, () => []).push(message);
   }
 
@@ -206,12 +207,14 @@ class Replay {
     if (fate === 'delivered' && !link.duplicates) this.#refuse('misfit', 'duplicates are off');
     else if ((isOvertaken && !link.reorders) || (passed.length > 0 && !link.loses)) {
       this.#refuse('misfit', 'the link keeps its order');
+    } else if (link.isReliable && !this.#sim.actor(message.envelope.to).isAlive) {
+      this.#refuse('misfit', `${message.envelope.to} is down`);
     } else if (this.#isLate(message)) {
       this.#refuse('timing', `${textOf(message)} is late`);
     } else {
       for (const other of passed) this.#lose(other, 'is lost');
       if (fate === 'delivered') this.#report('', `${textOf(message)} is duplicated`);
-      else if (isOvertaken || this.#sim.now - message.sentAt > LATE_MICROS) {
+      else if (isOvertaken || this.#microsInFlight(message) > LATE_MICROS) {
         this.#report('', `${textOf(message)} is delayed`);
       }
       message.fate = 'delivered';
@@ -246,7 +249,9 @@ class Replay {
 
   #withhold(actor: HeldActor, count: number): void {
     if (!this.#mayCrash(actor, { isPermanent: !this.#rulesOf(actor).mayRestart })) return;
-    const own = [...this.#links.values()].flat().filter((it) => it.envelope.from === actor.name);
+    const own = [...this.#links.values()].flat().filter(({ envelope, link }) => {
+      return envelope.from === actor.name && !link.isReliable;
+    });
     const unsent = own.sort((a, b) => a.id - b.id).slice(Math.max(0, own.length - count));
     if (!unsent.every(isPending)) return void this.#refuse('misfit', 'the message has arrived');
     this.#report(actor.name, 'is about to crash');
@@ -278,11 +283,19 @@ class Replay {
     return isAllowed;
   }
 
-  /** The faults stop. Lossy links lose their messages, and the simulator runs by itself. */
+  /**
+   * The faults stop. Links with `loss` lose their messages, and the simulator runs by itself. An
+   * actor that has crashed permanently no longer sends the reliable messages that it has stored.
+   */
   #recover(): void {
     const sim = this.#sim;
     const pending = [...this.#links.values()].flat().filter(isPending);
-    for (const message of pending) if (message.link.loses) this.#lose(message, 'is lost');
+    for (const message of pending) {
+      if (message.link.loses) this.#lose(message, 'is lost');
+      if (!message.link.isReliable || message.envelope.from !== this.#lost?.name) continue;
+      message.fate = 'lost';
+      sim.narrate('', `${textOf(message)} never arrives, because its sender stays down`);
+    }
     this.#isCalm = true;
     this.#recovery.begin(sim.now);
     sim.network.setAll({ ...PLAIN_LINK, delay: CALM_DELAY });
@@ -355,8 +368,17 @@ class Replay {
   }
 
   /** Whether the message is later than its link allows. */
-  #isLate({ link, sentAt }: HeldMessage): boolean {
-    return link.isTimely && this.#sim.now - sentAt > link.microsMax;
+  #isLate(message: HeldMessage): boolean {
+    return message.link.isTimely && this.#microsInFlight(message) > message.link.microsMax;
+  }
+
+  /** A reliable message waits while an end is down, so its time counts from their last restart. */
+  #microsInFlight({ envelope, link, sentAt }: HeldMessage): Micros {
+    const sim = this.#sim;
+    if (!link.isReliable) return sim.now - sentAt;
+    const ends = this.#actors.filter(({ name }) => name === envelope.from || name === envelope.to);
+    if (ends.some(({ name }) => !sim.actor(name).isAlive)) return 0;
+    return sim.now - Math.max(sentAt, ...ends.map(({ startedAt }) => startedAt));
   }
 
   /** Whether a stub or a crash has been pending for longer than the actor allows. */

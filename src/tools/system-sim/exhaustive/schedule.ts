@@ -41,9 +41,11 @@ interface StubTask {
   readonly askedBy: number;
   readonly hasRun?: boolean;
 }
-/** For a member, its family has `isUp`, `crashingSince` and `taskCount`. */
+/** For a member, its family has `isUp`, `restartedBy`, `crashingSince` and `taskCount`. */
 interface Tracked {
   isUp: boolean;
+  /** The actor's last restart. */
+  restartedBy?: number;
   /** The restart of the family, while the member waits for its own start. */
   storedSince?: number | undefined;
   /** The state after the last step. */
@@ -159,12 +161,23 @@ export class Schedule {
       for (const since of waiting) this.#constraints.push([since, index, -stubMicrosMax]);
     }
     for (const { sent, last } of this.#links.values()) {
-      const { message, sentBy = index } = sent[last + 1] ?? {};
-      if (!message?.link.isTimely || message.link.loses || !this.#ownerOf(message.to).isUp)
-        continue;
-      this.#constraints.push([sentBy, index, -message.link.microsMax]);
+      const next = sent[last + 1];
+      if (next === undefined || next.message.link.loses) continue;
+      if (this.#ownerOf(next.message.to).isUp) this.#requireTimely(next, index);
     }
     return index;
+  }
+
+  /**
+   * The message must not be late at the move `index`, unless `faults` allow that. A reliable
+   * message waits while one of its ends is down, so its time counts from their last restart.
+   */
+  #requireTimely({ message, sentBy }: SentMessage, index: number): void {
+    const { from, to, link } = message;
+    const ends = link.isReliable ? [this.#ownerOf(from), this.#ownerOf(to)] : [];
+    if (!link.isTimely || ends.some(({ isUp }) => !isUp)) return;
+    const since = Math.max(sentBy, ...ends.map(({ restartedBy = 0 }) => restartedBy));
+    this.#constraints.push([since, index, -link.microsMax]);
   }
 
   #play(move: Move, isFirst: boolean): void {
@@ -225,7 +238,9 @@ export class Schedule {
         Object.assign(part, { local: undefined, timers: [] });
       part.storedSince = other !== actor && part.local?.isAbsent === false ? index : undefined;
     }
-    if (!roster.isMember(actor)) Object.assign(own, { isUp: isStart, crashingSince: undefined });
+    if (!roster.isMember(actor)) {
+      Object.assign(own, { isUp: isStart, restartedBy: index, crashingSince: undefined });
+    }
     if (isStart) this.#restartTimers(actor, action.overdue, index);
     return index;
   }
@@ -272,9 +287,10 @@ export class Schedule {
   /** Returns the position of a copy that can arrive with the next move. It prefers a new one. */
   #pick({ message, isKept }: Extract<Action, { kind: 'deliver' }>): number {
     const link = this.#linkOf(message);
-    const { reorders, loses, isTimely, microsMax } = message.link;
+    const { reorders, loses, isTimely, isReliable } = message.link;
     const fits = ({ message: other, sentBy }: SentMessage): boolean => {
-      return other === message && !(isTimely && this.#moves[sentBy]?.at !== this.#now);
+      const hasExpired = isTimely && !isReliable && this.#moves[sentBy]?.at !== this.#now;
+      return other === message && !hasExpired;
     };
     const next = link.sent.findIndex(
       (it, at) => fits(it) && (reorders ? !it.isDelivered : at > link.last),
@@ -288,7 +304,7 @@ export class Schedule {
     // For a queue, the flag says that the delivery has left a duplicate at its head.
     sent.isDelivered = reorders || isKept;
     link.last = at;
-    if (isTimely) this.#constraints.push([sent.sentBy, this.#moves.length, -microsMax]);
+    this.#requireTimely(sent, this.#moves.length);
     return at;
   }
 

@@ -19,12 +19,19 @@
  * actor's node, the memory and the time. It replaces that node, and may add messages to any node. A
  * transition (`transitions.ts`) applies a move or lets time pass, and then runs the checks.
  *
+ * A reliable link is an ideal queue for each pair of actors or members. A move is a stored step, so
+ * its reliable messages enter their queues in that move, and the message that it handles leaves its
+ * queue in that move. A step that a crash has kept from the disk has no effect that a check or an
+ * actor can see, so it is no move. The messages stay in the queue through the crashes of both ends,
+ * and may be late while either end is down. A restart handles its overdue timers in its own move,
+ * and so before the waiting messages. A queue to an actor that is down for ever is dropped.
+ *
  * A request is never in flight. It may be sent at any moment, so a delay would add no run. A stub
  * has one move for each combination of its `choose` options, so those are not samples.
  *
  * A message or a request to an absent member creates it in the same move, as in `Partition`. With
- * `membersMax`, the transition counts the members, and allows either that move or a refusal. With
- * `expireAfterMs`, a finished member has one timer, which removes it. A crash does not reset it.
+ * `membersMax`, the transition counts the members, and allows either that move or a refusal. No
+ * check sees a dead letter, so the refusal only removes the message. With `expireAfterMs`, a finished member has one timer, which removes it. A crash does not reset it.
  *
  * A crash or a restart is a move of the family, and changes all members (`family-crashes.ts`).
  * After a restart, each stored member starts in a move of its own. The members' timers and starts
@@ -39,6 +46,7 @@
  *
  * 1. A loss is not a move. No check sees the messages in flight, so a message that never arrives
  *    is the same as a lost one. On an ordered link, the arrival of a later message removes it.
+ *    Likewise, no move removes the reliable messages that a permanent crash keeps from leaving.
  * 2. The search skips a move that changes nothing, and a move with the same result as another one.
  *    The skipped move leads to a state that the search visits anyway. That includes a limited
  *    request without any effect, because the state before it allows all runs of the state after it.
@@ -51,10 +59,11 @@
  *    receiver before the search reports a bound, and starts again if the message was needed.
  * 5. A crash and its restart are one move, unless the downtime can be seen: by `isDown`, by a
  *    deadline, or by a missed message that the network could not have lost. Otherwise a downtime is
- *    the same as a period in which the actor makes no move, and the network loses its messages.
- * 6. A crash can keep the last messages of a step from leaving. The search tries that only if the
- *    first unsent message is on a link without `loss`. Otherwise the result is the same as if that
- *    message had left before the crash, and the network had lost it.
+ *    the same as a period in which the actor makes no move, its reliable messages wait, and the
+ *    network loses its other messages.
+ * 6. A crash can keep the last messages of a step from leaving, apart from the reliable ones. The
+ *    search tries that only if the first unsent message is on a link without `loss`. Otherwise the
+ *    result is the same as if that message had left before the crash, and the network had lost it.
  * 7. An abandoned invoke (an "orphan" in the code) is forgotten if its stub reads neither the
  *    memory nor the clock. The machine ignores the result, so the stub can change only the memory.
  *    A stub that reads the clock might read the memory at a later time.
@@ -78,6 +87,9 @@
  * - With deadlines, time passes only in jumps, and messages take no time. `eventually` is not tried
  *   after a long jump.
  * - A node keeps at most `EQUAL_ORPHANS_MAX` equal abandoned invokes (`budget.ts`).
+ * - While a reliable queue from or to an actor holds two equal messages, the actor gets no timeout
+ *   and no unlimited request whose step sends a reliable message or starts an invoke. The queue
+ *   would otherwise be endless (`transitions.ts`).
  * - A check runs in each order of the members (`member-order.ts`), but only up to `MEMBER_ORDERS`.
  *   If the orders leave different memories, the search keeps one.
  * - The search makes no move from a state that fails `within`.

@@ -5,6 +5,7 @@ import type { Seen } from './check-memo.js';
 import { FAILED } from './check-results.js';
 import { FamilyCrashes } from './family-crashes.js';
 import type { Histories } from './histories.js';
+import type { Message } from './links.js';
 import type { Outcome } from './local-steps.js';
 import { type Move, type MoveKind, type MoveParts, Moves } from './moves.js';
 import type { Node } from './nodes.js';
@@ -77,12 +78,16 @@ export class Transitions {
     if (kind === 'free' && this.#mayCheckAgain(state)) list.push(CHECK_AGAIN);
     // Only one actor can crash permanently.
     const lost = state.nodes.findIndex(({ isLost }) => isLost);
+    const hasRepeats = state.nodes.some(({ repeatingSenders }) => repeatingSenders.length > 0);
     for (const node of state.nodes) {
+      const isLimited = hasRepeats && hasRepeatingQueue(node, state);
       const isFull = node.local.isAbsent && roster.isFull(node.local.actor, state.nodes);
       for (const move of this.#moves.of(node, state.memory)[kind]) {
         if (isFull ? move.creation : move.isRefusal) continue;
         if (move.needsDeadline !== undefined && !this.#allowsCrash(move, state)) continue;
-        if (lost < 0 || lost === roster.ownerOf(move.actor) || !move.node?.isLost) list.push(move);
+        if (lost >= 0 && lost !== roster.ownerOf(move.actor) && move.node?.isLost) continue;
+        if (isLimited && mayLengthenQueue(move)) attempt.hasLimitedQueues = true;
+        else list.push(move);
       }
     }
     if (kind === 'counted' && attempt.model.isTimed) list.push(...this.#jumpsOf(state));
@@ -240,16 +245,42 @@ export class Transitions {
     for (const { local, isDown, timers } of state.nodes) {
       if (!isDown || nodes.keepsDeadlines(local)) for (const { wait } of timers) jumps.add(wait);
     }
-    const jumpMax = Math.min(...state.nodes.map((node) => this.#jumpMaxOf(node)));
+    const jumpMax = Math.min(...state.nodes.map((node) => this.#jumpMaxOf(node, state)));
     return [...jumps].filter((it) => it > 0 && it <= jumpMax).sort((a, b) => a - b);
   }
 
   /** How much time can pass before a part of the node is later than `faults` allow. */
-  #jumpMaxOf({ local, mode, isDown, isStored, timers, invokes, inbox }: Node): Micros {
+  #jumpMaxOf(node: Node, { nodes }: State): Micros {
+    const { local, mode, isDown, isStored, timers, invokes, inbox } = node;
     if (isDown && !isStored) return Infinity;
-    if (inbox.some(({ link }) => link.isTimely && !link.loses)) return 0;
+    const isUrgent = ({ link, from }: Message): boolean => {
+      const sender = nodes[from] as Node;
+      // The sender may have stored the message, and crashed before it left.
+      if (link.isReliable && sender.isDown && !sender.isStored) return false;
+      return link.isTimely && !link.loses;
+    };
+    if (inbox.some(isUrgent)) return 0;
     if (!this.#parts.attempt.rules.actor(local.actor).isTimely) return Infinity;
     if (mode === 'crashing' || isStored || invokes.length > 0) return 0;
     return Math.min(...timers.map(({ wait }) => wait));
   }
+}
+
+/** Whether a reliable queue from or to the node's actor holds two equal messages. */
+function hasRepeatingQueue({ local, repeatingSenders }: Node, { nodes }: State): boolean {
+  if (repeatingSenders.length > 0) return true;
+  return nodes.some((receiver) => receiver.repeatingSenders.includes(local.actor));
+}
+
+/**
+ * Whether the move handles an unlimited request or a timeout, and sends a reliable message. The
+ * result of a new invoke may send one later, so starting an invoke counts too.
+ */
+function mayLengthenQueue({ action, sends, outcome }: Move): boolean {
+  const isRepeatable =
+    action.kind === 'timer' ||
+    (action.kind === 'request' && action.times === Infinity) ||
+    (action.kind === 'start' && action.overdue.length > 0);
+  if (!isRepeatable) return false;
+  return sends.some(({ link }) => link.isReliable) || outcome?.invokes.includes(-1) === true;
 }

@@ -48,7 +48,7 @@ function checkStatesOf(
   system: SystemDefinition,
   run: SystemScenarioRun,
 ): CheckState[] {
-  const { checks, linearizability } = run.simulated;
+  const { checks, linearizability, queues } = run.simulated;
   // A paused actor may have messages in its mailbox, and its timers are not scheduled.
   const isOver = isIdle(sim) && !sim.actorNames().some((name) => sim.actor(name).isPaused);
   // A long history is checked only now and then, so its end may be unchecked.
@@ -58,7 +58,8 @@ function checkStatesOf(
   for (const name of ['invariant', 'linearizable', 'eventually'] as const) {
     if (system[name] === undefined) continue;
     const problem = name === 'eventually' ? checks.problemOf(name) : undefined;
-    const isStuck = isOver && violation === undefined;
+    // A reliable message may wait for a restart, or for the end of a cut.
+    const isStuck = isOver && violation === undefined && !queues.hasMessages;
     if (violation?.invariant === name) states.push({ name, status: 'violated' });
     else if (problem === undefined) states.push({ name, status: 'holds' });
     else states.push({ name, status: isStuck ? 'stuck' : 'pending', problem });
@@ -133,6 +134,11 @@ class SimulatedRequests {
   #duplicate(message: number): void {
     const envelope = this.#sent[message];
     if (envelope === undefined) throw new RangeError(`message ${message} has not been sent`);
+    if (this.#sim.isReliable(envelope)) {
+      throw new RangeError(
+        "This message arrives exactly once. To duplicate it, add 'lossy: true'.",
+      );
+    }
     this.#sim.kernel.record('', { type: 'fault', fault: `message ${message} is duplicated` });
     this.#sim.resend(envelope);
   }

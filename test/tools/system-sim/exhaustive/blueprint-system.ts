@@ -40,7 +40,7 @@ export function blueprintSystem(
   blueprint: Blueprint,
   isAllowed: (situation: string) => boolean,
 ): SystemDefinition {
-  const { feature, membersMax, expiry, outside } = blueprint;
+  const { feature, membersMax, expiry, outside, lossy = true } = blueprint;
   const [member] = blueprint.actors.filter(({ isMember }) => isMember);
   const specOf = (plan: ActorPlan, at: number) => {
     const { persist = false, keepDeadlines = false } = plan;
@@ -57,6 +57,7 @@ export function blueprintSystem(
   );
   const config: any = {
     actors: Object.fromEntries(actors),
+    lossy,
     faults: { ...NONE, ...blueprint.faults },
     memory: firstMemory,
     stubs: { work: feature === 'choose' ? chosenWork : work },

@@ -97,6 +97,8 @@ export interface Blueprint {
   readonly feature?: Feature;
   readonly actors: readonly ActorPlan[];
   readonly faults: Readonly<Partial<Record<FaultField, boolean | readonly string[]>>>;
+  /** The module's field. Default true, so that a blueprint has reliable links only on request. */
+  readonly lossy?: boolean | readonly string[];
   /** Whether the invariant calls `isDown`. */
   readonly readsDown?: boolean;
   /** The invariant notes in its memory whether these facts have ever been true together. */
@@ -193,6 +195,40 @@ export function generateWith(feature: Feature, seed: number): Blueprint {
   };
   const actors = blueprint.actors.map((plan) => ({ ...plan, states: plan.states.map(stateOf) }));
   return { ...blueprint, feature, actors };
+}
+
+/** The name of an actor, or the name of the family for a member. */
+export function ownerOf({ actors }: Blueprint, name: string): string {
+  return actors.some((it) => it.name === name && it.isMember) ? FAMILY : name;
+}
+
+/** Whether the actor persists, and `lossy` does not name it. */
+export function isReliableEnd(blueprint: Blueprint, name: string): boolean {
+  const { actors, lossy = true } = blueprint;
+  const isLossy = typeof lossy === 'boolean' ? lossy : lossy.includes(ownerOf(blueprint, name));
+  return !isLossy && actors.some((it) => it.name === name && it.persist);
+}
+
+/**
+ * Makes all links reliable, or only some: one actor is then `lossy`, or keeps its own `persist`.
+ * Most of these systems crash, because a crash is the only fault that could harm such a link.
+ */
+export function withReliableLinks(given: Blueprint, seed: number): Blueprint {
+  const random = stream(seed, 'reliable');
+  const kind = random.pick(['reliable', 'reliable', 'named', 'volatile']);
+  const other = ownerOf(given, random.pick(given.actors).name);
+  const actors = given.actors.map((plan) => {
+    const isVolatile = kind === 'volatile' && ownerOf(given, plan.name) === other;
+    return isVolatile ? plan : { ...plan, persist: true };
+  });
+  const blueprint = { ...given, actors, lossy: kind === 'named' && [other] };
+  const hasLossyLinks = actors.some(({ name }) => !isReliableEnd(blueprint, name));
+  const faults = {
+    ...given.faults,
+    ...(random.bernoulli(1, 2) && { crash: true }),
+    ...(!hasLossyLinks && { loss: false, duplicate: false, reorder: false }),
+  };
+  return { ...blueprint, faults };
 }
 
 /** Most first messages give way to requests, so that the requests decide what happens. */

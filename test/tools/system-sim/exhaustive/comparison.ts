@@ -19,7 +19,7 @@ const SEEDS_PER_SYSTEM = 12;
 const REDUCED = { echoes: true, deadMessages: true };
 const UNREDUCED = { echoes: false, deadMessages: false };
 
-/** `sampled` means that the search has finished, but only with some times. */
+/** `sampled` means that the search has finished, but only with some times or within a limit. */
 export type Verdict = 'complete' | 'sampled' | 'fails' | 'failsByFaults' | 'undecided';
 
 export interface Comparison {
@@ -48,6 +48,9 @@ export function compareSearches(blueprint: Blueprint, seed: number): Comparison 
     requireSubset('the unreduced search', unreduced.situations, reduced);
     requireSubset('a seed', situationsOfSeeds(blueprint, seed), reduced);
   }
+  if (reduced.end === 'finished' && !reduced.model.isTimed && reduced.hasLimitedQueues) {
+    requireSubset('the naive search', withinLimitOf(reduced, blueprint, naive).situations, reduced);
+  }
   if (isComplete(unreduced)) requireSubset('the reduced search', reduced.situations, unreduced);
   if (hasUnconfirmedRecovery(blueprint)) disagreements.push('a replay of `eventually` was refused');
   // A system that reads the clock never finishes, but its finished bounds must have all runs.
@@ -56,13 +59,13 @@ export function compareSearches(blueprint: Blueprint, seed: number): Comparison 
     reduced.bound !== undefined &&
     !reduced.model.countsDuplicates
   ) {
-    requireSubset('the naive search', naiveSearch(blueprint, reduced.bound).situations, reduced);
+    requireSubset('the naive search', upToBoundOf(reduced, blueprint).situations, reduced);
   }
   // Requests count against the bound, so the first bounds must have all runs with that many.
   for (const boundMax of blueprint.requests ? [1, 2] : []) {
     const bounded = survey(blueprint, undefined, REDUCED, boundMax);
     if (bounded.bound !== boundMax || bounded.model.countsDuplicates) continue;
-    requireSubset('the naive search', naiveSearch(blueprint, boundMax).situations, bounded);
+    requireSubset('the naive search', upToBoundOf(bounded, blueprint).situations, bounded);
   }
   if (blueprint.feature === 'choose' && reduced.sampled.length > 0) {
     disagreements.push('the search calls its choices samples');
@@ -73,12 +76,21 @@ export function compareSearches(blueprint: Blueprint, seed: number): Comparison 
   const verdicts = forbidden.map((facts) => {
     const results = [REDUCED, UNREDUCED].map((it) => survey(blueprint, facts, it));
     for (const result of results) {
-      const problem = problemOf(result, { ...naive, isBroken: hasSeen(naive, facts) });
+      const problem = problemOf(result, { blueprint, naive }, (it) => hasSeen(it, facts));
       if (problem !== undefined) disagreements.push(`${problem}: ${facts}`);
     }
     return verdictOf(results[0] as Survey, faultless, facts);
   });
   return { verdicts, disagreements };
+}
+
+/** Returns the runs that a search must have, if it has finished within the limit that it names. */
+function withinLimitOf(result: Exploration, blueprint: Blueprint, all: NaiveResult): NaiveResult {
+  return result.hasLimitedQueues ? naiveSearch(blueprint, { limitsQueues: true }) : all;
+}
+
+function upToBoundOf({ bound, hasLimitedQueues }: Exploration, blueprint: Blueprint): NaiveResult {
+  return naiveSearch(blueprint, { bound, limitsQueues: hasLimitedQueues });
 }
 
 /** Searches with an invariant that forbids these facts. Without facts, it always holds. */
@@ -111,8 +123,8 @@ function hasUnconfirmedRecovery(blueprint: Blueprint): boolean {
   return explore({ ...system, eventually }, { budget: BUDGET / 2 }).unconfirmed > 0;
 }
 
-function isComplete({ end, model, unconfirmed }: Exploration): boolean {
-  return end === 'finished' && !model.isTimed && unconfirmed === 0;
+function isComplete({ end, model, unconfirmed, hasLimitedQueues }: Exploration): boolean {
+  return end === 'finished' && !model.isTimed && unconfirmed === 0 && !hasLimitedQueues;
 }
 
 function situationsOfSeeds(blueprint: Blueprint, first: number): Set<string> {
@@ -170,12 +182,14 @@ function conditionProblems(
     ...blueprintSystem(blueprint, () => true),
     sometimes: Object.fromEntries(checks),
   };
-  const { end, reached } = explore(system, { budget: BUDGET, conditions });
+  const result = explore(system, { budget: BUDGET, conditions });
   return conditions.flatMap((facts) => {
-    const isReached = reached.includes(facts);
+    const isReached = result.reached.includes(facts);
     if (isReached === hasSeen(naive, facts)) return [];
     if (isReached) return naive.isExact ? `only the exhaustive search reaches: ${facts}` : [];
-    return end === 'finished' ? `only the naive search reaches: ${facts}` : [];
+    if (result.end !== 'finished') return [];
+    const isMissed = hasSeen(withinLimitOf(result, blueprint, naive), facts);
+    return isMissed ? `only the naive search reaches: ${facts}` : [];
   });
 }
 
@@ -183,20 +197,23 @@ function historyProblems(blueprint: Blueprint, naive: NaiveResult): string[] {
   const system = { ...blueprintSystem(blueprint, () => true), linearizable: models.kv };
   return [REDUCED, UNREDUCED].flatMap((reductions) => {
     const result = explore(system, { budget: BUDGET, reductions });
-    const problem = problemOf(result, { ...naive, isBroken: !naive.isLinearizable });
+    const problem = problemOf(result, { blueprint, naive }, (it) => !it.isLinearizable);
     return problem === undefined ? [] : `${problem}: linearizable`;
   });
 }
 
-/** `isBroken` says whether the naive search has found a violation of the same check. */
+/** `isBroken` says whether a naive search has found a violation of the same check. */
 function problemOf(
   result: Exploration,
-  { isExact, isBroken }: { isExact: boolean; isBroken: boolean },
+  { blueprint, naive }: { blueprint: Blueprint; naive: NaiveResult },
+  isBroken: (naive: NaiveResult) => boolean,
 ): string | undefined {
   if (result.end === 'unsupported') return `the search skips the system (${result.reason})`;
   if (result.unconfirmed > 0) return 'the simulator has not confirmed a finding';
-  if (result.end === 'finished' && isBroken) return 'only the naive search fails';
-  if (result.end === 'violation' && isExact && !isBroken) {
+  if (result.end === 'finished' && isBroken(withinLimitOf(result, blueprint, naive))) {
+    return 'only the naive search fails';
+  }
+  if (result.end === 'violation' && naive.isExact && !isBroken(naive)) {
     return `only the naive search passes (path ${result.path})`;
   }
   return undefined;

@@ -10,18 +10,23 @@ import { parsePath } from '../../../../src/tools/system-sim/exhaustive/path.js';
 import { pathScenario } from '../../../../src/tools/system-sim/exhaustive/replay.js';
 import { NONE, x } from '../runs.js';
 
-/** Returns the violation of a path, as `name: detail`. By default, the system has no faults. */
+/** By default, the system has no faults, and its links are lossy. */
+function systemOf(config: any) {
+  return defineSystem({ lossy: true, ...config, faults: { ...NONE, ...config.faults } });
+}
+
+/** Returns the violation of a path, as `name: detail`. */
 export function replayed(config: any, path: string): string | undefined {
-  const system = defineSystem({ ...config, faults: { ...NONE, ...config.faults } });
+  const system = systemOf(config);
   const scenario = pathScenario(system, parsePath(path) ?? []);
   const run = new PreparedRun({ scenario, seed: 1, recorder: undefined, isOpen: false });
   const violation = run.runToViolation();
   return violation && `${violation.invariant}: ${violation.detail}`;
 }
 
-/** Returns the verdict, and the violation of its path. By default, the system has no faults. */
+/** Returns the verdict, and the violation of its path. */
 export function explored(config: any, options = {}) {
-  const system = defineSystem({ ...config, faults: { ...NONE, ...config.faults } });
+  const system = systemOf(config);
   const result = explore(system, { budget: 0.02, ...options });
   const failure = result.path && replayed(config, result.path);
   return { ...verdictOf(result, searchOf(system)), failure, reached: result.reached };
@@ -29,7 +34,7 @@ export function explored(config: any, options = {}) {
 
 /** Returns the story of the search's finding as one line, without the diagram. */
 export function storyFound(config: any): string {
-  const system = defineSystem({ ...config, faults: { ...NONE, ...config.faults } });
+  const system = systemOf(config);
   const scenario = pathScenario(system, parsePath(explore(system).path ?? '') ?? []);
   const story = storyOf({ scenario, seed: 1 }, scenario.storyStyle);
   return `${story?.lines.join(' ').replace(/[ |]+/g, ' ')}`;

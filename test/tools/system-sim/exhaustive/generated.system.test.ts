@@ -17,6 +17,7 @@ import {
   type Feature,
   generateBlueprint,
   generateWith,
+  withReliableLinks,
 } from './blueprint.js';
 import { compareSearches, type Verdict } from './comparison.js';
 
@@ -51,6 +52,19 @@ for (const feature of FEATURES) {
     },
   );
 }
+
+scaledTest('generated systems: the searches also agree on reliable and mixed links', async (t) => {
+  for (const seed of seedsFrom(1, { system: 12, extended: 150 })) {
+    const blueprint = withReliableLinks(generateBlueprint(seed), seed);
+    t.same(compareSearches(blueprint, seed).disagreements, [], `seed ${seed}`);
+  }
+  for (const feature of FEATURES) {
+    for (const seed of seedsFrom(1, { system: 1, extended: 20 })) {
+      const blueprint = withReliableLinks(generateWith(feature, seed), seed);
+      t.same(compareSearches(blueprint, seed).disagreements, [], `${feature}, seed ${seed}`);
+    }
+  }
+});
 
 test('generated systems: each fault is on, off, and limited to some actors', async (t) => {
   const blueprints = SEEDS.map(generateBlueprint);
@@ -104,10 +118,10 @@ const INJECTED_BUGS: Record<string, InjectedBug> = {
       });
     },
   },
-  'a reliable link counts as lossy, so that a crash has no downtime': {
+  'a link without losses counts as lossy, so that a crash has no downtime': {
     seed: 1,
     feature: 'downtime',
-    inject: (t) => replaceMethod(t, FaultRules.prototype, 'losesAllTo', () => true),
+    inject: (t) => replaceMethod(t, FaultRules.prototype, 'mayMissMessages', () => false),
   },
   'time makes no long jump': {
     seed: 12,

@@ -4,7 +4,7 @@ import { extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as suite, type Test } from 'tap';
 import { loadModule } from '../../../../src/runtime/loader/load.js';
-import { DEFAULT_FAULTS, type SystemDefinition } from '../../../../src/services/system/define.js';
+import type { SystemDefinition } from '../../../../src/services/system/define.js';
 import { requireSystem } from '../../../../src/services/system/load.js';
 import { explore } from '../../../../src/tools/system-sim/exhaustive/explore.js';
 import { ROOT } from '../../../docs/documents.js';
@@ -99,13 +99,15 @@ const CHECKOUT_FAILURES = {
 for (const [name, failure] of Object.entries(CHECKOUT_FAILURES)) {
   test(`goals: the search reports the checkout's loss if ${name}`, async (t) => {
     const system = await loadSystem(t, CHECKOUT, MISTAKES[CHECKOUT]?.[name]?.edit);
-    t.match(replayed({ ...system, faults: DEFAULT_FAULTS }, explore(system).path ?? ''), failure);
+    const faults = { crash: true, delay: true };
+    t.match(replayed({ ...system, lossy: false, faults }, explore(system).path ?? ''), failure);
   });
 }
 
-test("goals: the guide's shop reaches bound 6, once its duplicates count", async (t) => {
+test("goals: with lossy links, the guide's shop reaches bound 6, once its duplicates count", async (t) => {
   const shop = await loadSystem(t, SHOP);
-  t.has(explore(shop, { boundMax: 6 }), { end: 'stopped', bound: 6, unconfirmed: 0 });
+  const result = explore({ ...shop, lossy: true }, { boundMax: 6 });
+  t.has(result, { end: 'stopped', bound: 6, unconfirmed: 0 });
 });
 
 const SKIPPED_WRITE_BACK = `always: [{

@@ -8,10 +8,11 @@ import {
   type Blueprint,
   type BlueprintMemory,
   COUNT_MAX,
-  FAMILY,
   type FaultField,
   firstMemory,
   hasFacts,
+  isReliableEnd,
+  ownerOf,
   type Rule,
   type SendPlan,
   type StatePlan,
@@ -53,7 +54,7 @@ interface NaiveActor {
   isOld: boolean;
   calls: number;
   isWriting: boolean;
-  /** The messages that have yet to leave. A crash loses them. `b` has those of all members. */
+  /** The lossy messages that have yet to leave. A crash loses them. `b` has all of a family's. */
   outbox: (SendPlan & { readonly from: string })[];
   /** The member was created, but its family will crash before the member handles the message. */
   isCutOff?: boolean;
@@ -83,8 +84,15 @@ export interface NaiveResult {
   readonly isLinearizable: boolean;
 }
 
-/** With a `bound`, time passes only by days, and a run's `cost` is at most the bound. */
-export function naiveSearch(blueprint: Blueprint, bound?: number): NaiveResult {
+export interface NaiveLimits {
+  /** Time passes only by days, and a run's `cost` is at most this. */
+  readonly bound?: number | undefined;
+  /** An actor gets no request or timeout while a reliable link of it has two equal messages. */
+  readonly limitsQueues?: boolean;
+}
+
+export function naiveSearch(blueprint: Blueprint, limits: NaiveLimits = {}): NaiveResult {
+  const { bound } = limits;
   const situations = new Set<string>();
   const look = (world: World): string => {
     const actors = Object.values(world.actors);
@@ -93,7 +101,7 @@ export function naiveSearch(blueprint: Blueprint, bound?: number): NaiveResult {
     if (world.cost <= (bound ?? 0)) situations.add(situation);
     return situation;
   };
-  const rules = new NaiveRules(blueprint, bound, look);
+  const rules = new NaiveRules(blueprint, limits, look);
   const worlds = new Set<string>();
   let isExact = true;
   let isLinearizable = true;
@@ -121,13 +129,15 @@ class NaiveRules {
   readonly #blueprint: Blueprint;
   readonly #names: readonly string[];
   readonly #isBounded: boolean;
+  readonly #limitsQueues: boolean;
   /** Runs the invariant in the middle of a change. */
   readonly #look: Change;
   /** Whether each rule with `luck` applies in the current change, and how many have asked. */
   #luck: readonly boolean[] = [];
   #luckUsed = 0;
 
-  constructor(blueprint: Blueprint, bound: number | undefined, look: Change) {
+  constructor(blueprint: Blueprint, { bound, limitsQueues = false }: NaiveLimits, look: Change) {
+    this.#limitsQueues = limitsQueues;
     this.#look = look;
     this.#isBounded = bound !== undefined;
     this.#blueprint = blueprint;
@@ -190,7 +200,7 @@ class NaiveRules {
 
   #allows(field: FaultField, ...names: string[]): boolean {
     const allowed = this.#blueprint.faults[field] ?? false;
-    const owners = names.map((it) => (this.#planOf(it).isMember ? FAMILY : it));
+    const owners = names.map((it) => ownerOf(this.#blueprint, it));
     return typeof allowed === 'boolean' ? allowed : owners.some((it) => allowed.includes(it));
   }
 
@@ -208,8 +218,22 @@ class NaiveRules {
     return this.#allows('crash', name) || this.#allows('permanentCrash', name);
   }
 
-  /** The messages of a named actor to itself are reliable. */
+  #isReliable(from: string, to: string): boolean {
+    return isReliableEnd(this.#blueprint, from) && isReliableEnd(this.#blueprint, to);
+  }
+
+  /** Whether the actor gets no request and no timeout now. */
+  #isLimited(world: World, name: string): boolean {
+    if (!this.#limitsQueues) return false;
+    return this.#names.some((other) => {
+      const queues = [linkIn(world, name, other), linkIn(world, other, name)];
+      return this.#isReliable(name, other) && queues.some((it) => new Set(it).size < it.length);
+    });
+  }
+
+  /** These faults strike neither a reliable link, nor the messages of a named actor to itself. */
   #linkAllows(field: FaultField, from: string, to: string): boolean {
+    if (this.#isReliable(from, to)) return false;
     return (from !== to || this.#planOf(to).isMember === true) && this.#allows(field, from, to);
   }
 
@@ -224,7 +248,7 @@ class NaiveRules {
     for (const [at, { to, type, times }] of (this.#blueprint.requests ?? []).entries()) {
       const count = world.requested[at + name] ?? 0;
       if (!this.#groupOf(name).includes(to) || count === times) continue;
-      if (!this.#mayStep(world, name)) continue;
+      if (!this.#mayStep(world, name) || this.#isLimited(world, name)) continue;
       yield (next) => {
         if (times !== undefined) next.requested[at + name] = count + 1;
         if (this.#isBounded) next.cost++;
@@ -234,12 +258,12 @@ class NaiveRules {
   }
 
   *#linkChanges(world: World, from: string, to: string): Generator<Change> {
-    const isDown = ['down', 'dead'].includes(actorIn(world, to).mode);
+    const isMissed = isDown(world, to) && !this.#isReliable(from, to);
     for (const [at, type] of linkIn(world, from, to).entries()) {
       const remove: Change = (next) => linkIn(next, from, to).splice(at, 1);
       const receive: Change = (next) => this.#receive(next, to, type, from);
       const isNext = at === 0 || this.#linkAllows('reorder', from, to);
-      if (this.#linkAllows('loss', from, to) || (isNext && isDown)) yield remove;
+      if (this.#linkAllows('loss', from, to) || (isNext && isMissed)) yield remove;
       if (!isNext || !this.#mayStep(world, to)) continue;
       if (this.#linkAllows('duplicate', from, to)) yield receive;
       yield (next) => {
@@ -270,7 +294,7 @@ class NaiveRules {
       };
     }
     if (!this.#mayStep(world, name)) return;
-    if (dueTimerOf(actor) !== undefined) yield (next) => this.#fire(next, name);
+    if (dueTimerOf(actor) && !this.#isLimited(world, name)) yield (next) => this.#fire(next, name);
     if (invoke !== 'onDone' && invoke !== 'onError') return;
     yield (next) => {
       actorIn(next, name).invoke = 'none';
@@ -292,9 +316,10 @@ class NaiveRules {
       }
     };
     const { mode } = actorIn(world, name);
-    if (mode === 'stored') yield (next) => this.#restore(next, name);
+    const isBlocked = dueTimerOf(actorIn(world, name)) && this.#isLimited(world, name);
+    if (mode === 'stored' && !isBlocked) yield (next) => this.#restore(next, name);
     if (name !== group[0]) return;
-    if (mode === 'down') yield (next) => group.map((it) => this.#restart(next, it));
+    if (mode === 'down' && !isBlocked) yield (next) => group.map((it) => this.#restart(next, it));
     if (mode === 'down' || mode === 'dead') return;
     if (this.#allows('crash', name)) yield (next) => crash(next, 'down');
     const hasDead = Object.values(world.actors).some((it) => it.mode === 'dead');
@@ -310,7 +335,8 @@ class NaiveRules {
       if ((isBusy || hasWork) && !this.#allows('delay', name)) return false;
       return this.#names.every((to) => {
         const mayBeLate = this.#allows('delay', name, to) || this.#linkAllows('reorder', name, to);
-        return mayBeLate || linkIn(world, name, to).length === 0;
+        const waits = this.#isReliable(name, to) && (isDown(world, name) || isDown(world, to));
+        return mayBeLate || waits || linkIn(world, name, to).length === 0;
       });
     });
   }
@@ -450,7 +476,9 @@ class NaiveRules {
 
   #send(world: World, from: string, { to, type }: SendPlan): void {
     if (to === APPLICATION) return;
-    if (this.#mayCrash(from)) this.#outboxOf(world, from).push({ from, to, type });
+    // The step stores a reliable message, so no crash can come between the two.
+    const mayStay = this.#mayCrash(from) && !this.#isReliable(from, to);
+    if (mayStay) this.#outboxOf(world, from).push({ from, to, type });
     else this.#transmit(world, from, { to, type });
   }
 
@@ -474,6 +502,10 @@ class NaiveRules {
 
 function actorIn({ actors }: World, name: string): NaiveActor {
   return actors[name] as NaiveActor;
+}
+
+function isDown(world: World, name: string): boolean {
+  return ['down', 'dead'].includes(actorIn(world, name).mode);
 }
 
 function linkIn({ links }: World, from: string, to: string): string[] {
