@@ -133,6 +133,11 @@ export const EXCEPTIONS = [
     files: ['src/store/replicas/thread/wake-ups.ts'],
   },
   {
+    reason: 'On threads, drivers share these counters. A simulation passes plain arrays.',
+    names: ['Atomics'],
+    files: ['src/services/system/links/links.ts', 'src/services/system/links/poison-guard.ts'],
+  },
+  {
     reason: 'The public checker has a timeout. The simulator calls `verify` instead.',
     names: ['performance'],
     files: ['src/tools/checker/public.ts'],

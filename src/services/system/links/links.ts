@@ -14,6 +14,7 @@
  * the whole system stops new work at its sources instead: calls and timers.
  */
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
+import { limit } from '../../../../machines/limits.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { serverOf, withoutServer } from '../messaging/addresses.js';
 import { controlOf, DELAYED, EXPECTED, packetOf } from '../messaging/frames.js';
@@ -27,7 +28,7 @@ import { Receivers } from './receivers.js';
 import { LINK_TIMER, Senders, unknownReceiver } from './senders.js';
 
 /** The limit for the waiting messages and dead letters of a system. */
-export const BACKLOG_BYTES_MAX = 256 * 1024 * 1024;
+const BACKLOG_BYTES_MAX = limit('links.backlogBytes', 256 * 1024 * 1024, [1, 16 * 1024]);
 /** A driver counts its part in this unit, so that it seldom writes to memory that all share. */
 const BACKLOG_UNIT_BYTES = 4096;
 
@@ -62,7 +63,7 @@ export class Links {
 
   get isFull(): boolean {
     const units = this.#driver.host.memory.system[SYSTEM_CELLS.backlog] as number;
-    return units * BACKLOG_UNIT_BYTES > BACKLOG_BYTES_MAX;
+    return units * BACKLOG_UNIT_BYTES > BACKLOG_BYTES_MAX();
   }
 
   /** Returns false if the message does not take a reliable link. `type` is that of its event. */
@@ -191,7 +192,7 @@ export class Links {
 
 /** The refusal of a call while the system is above its limit. */
 export function backlogError(): ConclaveError {
-  const problem = `waiting messages and dead letters exceed ${BACKLOG_BYTES_MAX / 2 ** 20} MiB`;
+  const problem = `waiting messages and dead letters exceed ${BACKLOG_BYTES_MAX() / 2 ** 20} MiB`;
   const remedy = 'see health(), repair the receivers, and retry or discard the dead letters';
   return new ConclaveError('LIMIT', `the system takes no calls, because its ${problem}; ${remedy}`);
 }

@@ -30,7 +30,7 @@ const PROBE = encodeControl({ kind: 'probe', position: 0, received: 0 });
 
 interface Packet {
   readonly key: RowKey;
-  readonly bytes: Buffer;
+  readonly bytes: Uint8Array;
   readonly first: number;
   readonly last: number;
   /** `loaded` means that an earlier incarnation has stored it, and may have sent it. */
@@ -90,7 +90,7 @@ export class OutgoingLink {
   }
 
   /** Call this in the order of the packets' numbers. */
-  loadPacket(bytes: Buffer): void {
+  loadPacket(bytes: Uint8Array): void {
     this.loadLast(this.#append(bytes, 'loaded').last);
   }
 
@@ -187,7 +187,7 @@ export class OutgoingLink {
     this.#driver.send(this.to, packetFrame(packet.bytes, flags));
   }
 
-  #append(bytes: Buffer, stage: Packet['stage']): Packet {
+  #append(bytes: Uint8Array, stage: Packet['stage']): Packet {
     const { first, last } = numbersOf(bytes);
     const key = rowKey(ROW.packet, this.to, first);
     const packet: Packet = { key, bytes, first, last, stage, next: undefined };

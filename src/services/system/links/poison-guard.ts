@@ -13,7 +13,7 @@
 import { limit } from '../../../../machines/limits.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { hashOf } from '../messaging/addresses.js';
-import { encodeNumbers, ROW, rowKey, rowsOf } from '../storage/link-rows.js';
+import { encodeNumbers, numberAt, ROW, rowKey, rowsOf } from '../storage/link-rows.js';
 import type { Row } from '../storage/rows.js';
 import { type LinkDriver, OWN_CELLS, SYSTEM_CELLS } from './link-host.js';
 
@@ -70,7 +70,7 @@ export class PoisonGuard {
   constructor(driver: LinkDriver, rows: readonly Row[]) {
     this.#driver = driver;
     for (const { name, value } of rowsOf(ROW.attempt, rows)) {
-      const at = (index: number): number => value.readDoubleLE(8 * index);
+      const at = (index: number): number => numberAt(value, index);
       this.#suspects.set(name, { last: at(0), number: at(1), steps: at(2) });
       this.#attempts.set(name, { last: 0, isStored: true });
     }

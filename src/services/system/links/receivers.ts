@@ -15,7 +15,14 @@ import {
   type PacketNumbers,
   RESENT,
 } from '../messaging/frames.js';
-import { encodeNumbers, type KeptMessage, ROW, rowKey, rowsOf } from '../storage/link-rows.js';
+import {
+  encodeNumbers,
+  type KeptMessage,
+  numberAt,
+  ROW,
+  rowKey,
+  rowsOf,
+} from '../storage/link-rows.js';
 import type { Row, RowKey } from '../storage/rows.js';
 import type { LinkDriver } from './link-host.js';
 import { WINDOW_PACKETS_MAX } from './outgoing-link.js';
@@ -80,12 +87,12 @@ export class Receivers {
     this.#handler = handler;
     for (const { name, value } of rowsOf(ROW.position, rows)) {
       const link = this.#link(name);
-      link.position = value.readDoubleLE();
+      link.position = numberAt(value);
       link.received = link.position;
     }
   }
 
-  onPacket(from: Address, bytes: Buffer, flags: number): void {
+  onPacket(from: Address, bytes: Uint8Array, flags: number): void {
     const link = this.#link(from);
     const { previous, first, last } = numbersOf(bytes);
     this.#answer(link, 'ack');
@@ -115,7 +122,7 @@ export class Receivers {
   }
 
   /** Answers a packet if this driver's links are lossy. Its position is that of earlier code. */
-  decline(from: Address, bytes: Buffer): void {
+  decline(from: Address, bytes: Uint8Array): void {
     const { position } = this.#link(from);
     const received = numbersOf(bytes).last;
     this.#driver.send(from, encodeControl({ kind: 'declined', position, received }));

@@ -4,7 +4,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { APPLICATION, ownerOf, serverOf, withoutServer } from '../messaging/addresses.js';
 import { type Control, encodeControl, type LinkMessage } from '../messaging/frames.js';
-import { type KeptMessage, ROW, rowsOf } from '../storage/link-rows.js';
+import { type KeptMessage, numberAt, ROW, rowsOf } from '../storage/link-rows.js';
 import type { Row } from '../storage/rows.js';
 import type { LinkDriver } from './link-host.js';
 import { OutgoingLink, type OutgoingTotals } from './outgoing-link.js';
@@ -37,7 +37,7 @@ export class Senders {
     const { outgoingTo } = driver.host.memory;
     if (outgoingTo.some((it) => it !== 0)) outgoingTo.fill(0);
     for (const { name, value } of rowsOf(ROW.sent, rows)) {
-      this.#link(name).loadLast(value.readDoubleLE());
+      this.#link(name).loadLast(numberAt(value));
     }
     for (const { name, value } of rowsOf(ROW.packet, rows)) {
       this.#link(name).loadPacket(value);

@@ -3,21 +3,23 @@
  * and their first byte tells them from the messages of `messages.ts`:
  *
  *     PACKET_FRAME  | flags | packet
- *     CONTROL_FRAME | kind | position | received | name
+ *     CONTROL_FRAME | kind | position | received | length of the name | name
  *
  * A packet has the messages of one turn to one receiver. The sender stores it in this form:
  *
- *     previous | first | count (two bytes) | per message: flags | length (four bytes) | message
+ *     previous | first | count | per message: flags | length | message
  *
- * The numbers of messages are doubles. Like all integers here, they are little-endian.
+ * The numbers of messages are doubles. Counts and lengths have four bytes. All are little-endian.
  */
+import { ByteReader, ByteWriter, briefBytes } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
 
 const PACKET_FRAME = 0xe7;
 const CONTROL_FRAME = 0xe8;
-const PACKET_AT = 2;
-const NAME_AT = 18;
-export const MESSAGES_AT = 18;
+const FRAME_HEAD_BYTES = 2;
+/** The size of a control frame with an empty name. */
+const CONTROL_BYTES = 22;
+const MESSAGES_AT = 20;
 const MESSAGE_HEADER_BYTES = 5;
 
 /** The flags of a packet's frame. The sender has no older packet, or may have sent this before. */
@@ -75,36 +77,26 @@ export function encodePacket(
   previous: number,
   first: number,
   messages: readonly LinkMessage[],
-): Buffer {
+): Uint8Array {
   let length = MESSAGES_AT;
   for (const { payload } of messages) length += MESSAGE_HEADER_BYTES + payload.length;
-  // A packet may wait for long, and must not keep a whole slab of the pool in memory.
-  const packet = Buffer.allocUnsafeSlow(length);
-  packet.writeDoubleLE(first, packet.writeDoubleLE(previous));
-  let at = packet.writeUInt16LE(messages.length, 16);
-  for (const { payload, flags } of messages) {
-    packet[at] = flags;
-    packet.set(payload, packet.writeUInt32LE(payload.length, at + 1));
-    at += MESSAGE_HEADER_BYTES + payload.length;
-  }
-  return packet;
+  const writer = new ByteWriter(length).number(previous).number(first).u32(messages.length);
+  for (const { payload, flags } of messages) writer.u8(flags).bytes(payload);
+  return writer.finish();
 }
 
-export function numbersOf(packet: Buffer): PacketNumbers {
-  const first = packet.readDoubleLE(8);
-  return { previous: packet.readDoubleLE(0), first, last: first + packet.readUInt16LE(16) - 1 };
+export function numbersOf(packet: Uint8Array): PacketNumbers {
+  const reader = new ByteReader(packet);
+  const previous = reader.number();
+  const first = reader.number();
+  return { previous, first, last: first + reader.u32() - 1 };
 }
 
 /** The payloads are views of the packet. */
-export function messagesOf(packet: Buffer): LinkMessage[] {
+export function messagesOf(packet: Uint8Array): LinkMessage[] {
+  const reader = new ByteReader(packet.subarray(MESSAGES_AT));
   const messages: LinkMessage[] = [];
-  for (let at = MESSAGES_AT; at < packet.length; ) {
-    const start = at + MESSAGE_HEADER_BYTES;
-    const length = packet.readUInt32LE(at + 1);
-    const payload = new Uint8Array(packet.buffer, packet.byteOffset + start, length);
-    messages.push({ payload, flags: packet[at] as number });
-    at = start + length;
-  }
+  while (!reader.isAtEnd) messages.push({ flags: reader.u8(), payload: reader.bytes() });
   return messages;
 }
 
@@ -112,31 +104,23 @@ export function packetFrame(packet: Uint8Array, flags: number): Uint8Array[] {
   return [PACKET_HEADS[flags] as Uint8Array, packet];
 }
 
-/** Returns a copy of a frame's packet, or undefined for a control frame. */
-export function packetOf(frame: Uint8Array): { packet: Buffer; flags: number } | undefined {
+/** Returns a short-lived copy of a frame's packet, or undefined for a control frame. */
+export function packetOf(frame: Uint8Array): { packet: Uint8Array; flags: number } | undefined {
   if (frame[0] !== PACKET_FRAME) return undefined;
-  return { packet: Buffer.from(frame.subarray(PACKET_AT)), flags: frame[1] as number };
+  const packet = briefBytes(frame.length - FRAME_HEAD_BYTES);
+  packet.set(frame.subarray(FRAME_HEAD_BYTES));
+  return { packet, flags: frame[1] as number };
 }
 
 export function encodeControl({ kind, position, received, name = '' }: Control): Uint8Array {
-  const frame = Buffer.allocUnsafe(NAME_AT + Buffer.byteLength(name));
-  frame[0] = CONTROL_FRAME;
-  frame[1] = CONTROL_KINDS.indexOf(kind);
-  frame.writeDoubleLE(received, frame.writeDoubleLE(position, 2));
-  if (name !== '') frame.write(name, NAME_AT);
-  return frame;
+  const writer = new ByteWriter(CONTROL_BYTES).u8(CONTROL_FRAME).u8(CONTROL_KINDS.indexOf(kind));
+  return writer.number(position).number(received).text(name).finish();
 }
 
 /** Returns undefined if the payload is not a control frame. */
 export function controlOf(payload: Uint8Array): Control | undefined {
   const kind = CONTROL_KINDS[payload[1] as number];
   if (payload[0] !== CONTROL_FRAME || kind === undefined) return undefined;
-  const frame = bufferOf(payload);
-  const name = frame.length > NAME_AT ? frame.toString('utf8', NAME_AT) : '';
-  return { kind, position: frame.readDoubleLE(2), received: frame.readDoubleLE(10), name };
-}
-
-/** Returns a view of the same memory. */
-export function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const reader = new ByteReader(payload.subarray(FRAME_HEAD_BYTES));
+  return { kind, position: reader.number(), received: reader.number(), name: reader.text() };
 }

@@ -2,10 +2,11 @@
  * The rows in which an actor or a partition stores its links. A key is `KIND NUMBER NAME`, with the
  * kind as one character. `NAME` is the router's name of the other end, unless stated otherwise.
  */
+import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { Failure } from '../../../runtime/host/failure.js';
 import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
-import { bufferOf, type LinkMessage } from '../messaging/frames.js';
+import type { LinkMessage } from '../messaging/frames.js';
 import { LOSSLESS } from '../messaging/messages.js';
 import { LINK_KEY, type Row, type RowKey } from './rows.js';
 
@@ -45,7 +46,7 @@ export interface Letter extends KeptMessage {
 export interface LinkRow {
   readonly number: number;
   readonly name: Address;
-  readonly value: Buffer;
+  readonly value: Uint8Array;
 }
 
 export function rowKey(kind: RowKind, name: Address, number = 0): RowKey {
@@ -59,7 +60,7 @@ export function rowsOf(kind: RowKind, rows: Iterable<Row>): LinkRow[] {
     if (!key.startsWith(LINK_KEY + kind)) continue;
     const end = key.indexOf(' ', 2);
     const number = Number(key.slice(2, end));
-    found.push({ number, name: key.slice(end + 1), value: bufferOf(value) });
+    found.push({ number, name: key.slice(end + 1), value });
   }
   return found.sort((a, b) => a.number - b.number);
 }
@@ -75,9 +76,14 @@ export function hasMessages(key: RowKey): boolean {
 }
 
 export function encodeNumbers(...numbers: number[]): Uint8Array {
-  const value = Buffer.alloc(8 * numbers.length);
-  for (const [at, number] of numbers.entries()) value.writeDoubleLE(number, 8 * at);
-  return value;
+  const writer = new ByteWriter(8 * numbers.length);
+  for (const number of numbers) writer.number(number);
+  return writer.finish();
+}
+
+/** Reads one of the numbers of `encodeNumbers`. */
+export function numberAt(value: Uint8Array, index = 0): number {
+  return new ByteReader(value.subarray(8 * index)).number();
 }
 
 export function encodeKept(message: KeptMessage | Letter): Uint8Array {

@@ -4,6 +4,7 @@
  * delete everything before them.
  */
 import type { Address, StoragePort } from '../../../../actors/ports.js';
+import { limit } from '../../../../machines/limits.js';
 import {
   encodeRow,
   foreignLog,
@@ -21,9 +22,12 @@ import {
  * Compaction starts when the log has twice the live data, plus this much. A system may have
  * thousands of named actors, so their logs stay smaller.
  */
-const SLACK_BYTES = { actor: 256 * 1024, family: 1024 * 1024 };
+const SLACK_BYTES = {
+  actor: limit('rows.actorSlackBytes', 256 * 1024, [1, 4096]),
+  family: limit('rows.familySlackBytes', 1024 * 1024, [1, 4096]),
+};
 /** Each step of a compaction copies this much, plus twice what has changed since the last step. */
-const COPIED_BYTES_MIN = 256 * 1024;
+const COPIED_BYTES_MIN = limit('rows.copiedBytes', 256 * 1024, [1, 512]);
 
 type OwnerKind = keyof typeof SLACK_BYTES;
 
@@ -93,7 +97,7 @@ export class RowLog {
   /** Whether `compact` has work. */
   get needsCompaction(): boolean {
     if (this.#compaction !== undefined) return this.#compaction.end === undefined;
-    return this.#logBytes > 2 * this.#liveBytes + SLACK_BYTES[this.#kind];
+    return this.#logBytes > 2 * this.#liveBytes + SLACK_BYTES[this.#kind]();
   }
 
   /** Undefined deletes the row. */
@@ -127,8 +131,8 @@ export class RowLog {
       if (this.#live.size === 0) this.#append(storage, [`${this.#owner}#`, NO_VALUE]);
     }
     const compaction = this.#compaction;
-    const limit = this.#logBytes + COPIED_BYTES_MIN + 2 * (this.#logBytes - compaction.logBytes);
-    while (compaction.end === undefined && this.#logBytes < limit) {
+    const upTo = this.#logBytes + COPIED_BYTES_MIN() + 2 * (this.#logBytes - compaction.logBytes);
+    while (compaction.end === undefined && this.#logBytes < upTo) {
       const { done, value: row } = compaction.rows.next();
       if (done) compaction.end = this.#token;
       else if (row[1].token < compaction.from) this.#append(storage, [row[0], row[1].value]);
