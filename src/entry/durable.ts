@@ -18,6 +18,8 @@ import type { Machines } from '../services/durable/options.js';
 import { openVisualizer } from '../tools/live/durable-visualizer.js';
 
 export { ConclaveError } from '../runtime/support/errors.js';
+export type { RetryOptions } from '../runtime/support/retry-policy.js';
+export { idempotencyKeyOf } from '../runtime/xstate/invoke-key.js';
 export type { InstanceCounts } from '../services/durable/api/counts.js';
 export type {
   DurableRef,
@@ -38,13 +40,13 @@ export type {
 } from '../services/durable/api/start-durable.js';
 export type { InstanceTimes } from '../services/durable/api/stored-instances.js';
 export type { Migrate, StatePath, StoredState } from '../services/durable/definition.js';
-export type { MachineOptions, Machines, RetryOptions } from '../services/durable/options.js';
+export type { MachineOptions, Machines } from '../services/durable/options.js';
 export type {
   CommittedStep,
   HistoryOptions,
   HistoryStep,
 } from '../services/durable/record/history.js';
-export { idempotencyKeyOf, instanceRef, isShutdown } from '../services/durable/references.js';
+export { instanceRef, isShutdown } from '../services/durable/references.js';
 export { durableScenario } from '../tools/durable-sim/scenario.js';
 export type {
   Script,

@@ -53,6 +53,8 @@ interface Call extends Pending {
   readonly waiter: Waiter;
   /** The actor's error, if it crashed while this request was pending. */
   readonly crash?: Error;
+  /** See `callRepeatably`. */
+  readonly isRepeatable: boolean;
 }
 
 /** `call` numbers its requests above this. Lower numbers belong to the callers of `send`. */
@@ -137,6 +139,36 @@ export class Endpoint implements Mailbox, Resident {
 
   /** Like `request`, but with callbacks, which avoids allocating a promise. */
   call(request: Omit<EndpointRequest, 'signal'>, waiter: Waiter): void {
+    this.#call(request, waiter, { isRepeatable: false });
+  }
+
+  /**
+   * Like `call`, but the request stays pending while a crashed actor restarts. Returns the number
+   * for `isPending` and `repeat`.
+   *
+   * @internal
+   */
+  callRepeatably(request: Omit<EndpointRequest, 'signal'>, waiter: Waiter): number {
+    this.#call(request, waiter, { isRepeatable: true });
+    return this.#correlation;
+  }
+
+  /** @internal */
+  isPending(correlation: number): boolean {
+    return this.#calls.has(correlation);
+  }
+
+  /** @internal Sends a pending request again. */
+  repeat(request: Pick<Outgoing, 'to' | 'kind' | 'payload'> & { correlation: number }): void {
+    const correlation = this.#numbers.toWire(request.correlation);
+    this.#route({ ...request, rpc: 'request', correlation });
+  }
+
+  #call(
+    request: Omit<EndpointRequest, 'signal'>,
+    waiter: Waiter,
+    { isRepeatable }: Pick<Call, 'isRepeatable'>,
+  ): void {
     const { to, kind, payload, timeoutMs = DEFAULT_TIMEOUT_MS } = request;
     if (this.#isClosed) {
       waiter.reject(this.#closedError());
@@ -145,7 +177,7 @@ export class Endpoint implements Mailbox, Resident {
     this.#correlation += 1;
     const correlation = this.#correlation;
     const deadline = this.#options.now() + Math.round(timeoutMs * 1000);
-    this.#calls.open({ to, kind, correlation, deadline, waiter });
+    this.#calls.open({ to, kind, correlation, deadline, waiter, isRepeatable });
     const numbered = this.#numbers.toWire(correlation);
     this.#route({ to, kind, payload, rpc: 'request', correlation: numbered });
     this.#options.alarm(deadline);
@@ -172,10 +204,11 @@ export class Endpoint implements Mailbox, Resident {
   }
 
   /** Pending requests to the actor fail shortly, with its error as their `cause`. */
-  actorCrashed(actor: Address, crash: Error): void {
+  actorCrashed(actor: Address, crash: Error, restartInMs?: number): void {
     const latest = this.#options.now() + LAST_REPLY_MICROS;
     for (const call of this.#calls.closeAll(actor)) {
-      const deadline = Math.min(call.deadline, latest);
+      const waits = call.isRepeatable && restartInMs !== undefined;
+      const deadline = waits ? call.deadline : Math.min(call.deadline, latest);
       this.#calls.open({ ...call, deadline, crash: call.crash ?? crash });
       this.#options.alarm(deadline);
     }

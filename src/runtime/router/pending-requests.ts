@@ -33,6 +33,10 @@ export class PendingRequests<P extends Pending = Pending> {
     return this.#open.size;
   }
 
+  has(correlation: number): boolean {
+    return this.#open.has(correlation);
+  }
+
   /** Registers a request that was sent. Throws if its correlation number is in use. */
   open(request: P): void {
     if (this.#open.has(request.correlation)) {

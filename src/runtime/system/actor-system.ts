@@ -589,7 +589,9 @@ export class ActorSystem {
       }
       if (death.cause === 'failed' && death.error !== undefined && this.#cells.has(name)) {
         this.#crashes.set(name, death.error);
-        for (const endpoint of this.#endpoints.values()) endpoint.actorCrashed(name, death.error);
+        for (const endpoint of this.#endpoints.values()) {
+          endpoint.actorCrashed(name, death.error, restartInMs);
+        }
       }
       this.#observation.died(name, incarnation, death);
       this.#emit({ type: 'exited', actor: name, incarnation, death, restartInMs });

@@ -1,13 +1,18 @@
 /** The options of durable statecharts, and the validation of options and arguments. */
-import { types } from 'node:util';
 import type { AnyActorLogic, AnyEventObject, AnyStateMachine } from 'xstate';
 import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX, keyOf } from '../../../actors/durable/protocol.js';
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
+import {
+  checkObject,
+  integer,
+  type RetryOptions,
+  retryPolicyOf,
+} from '../../runtime/support/retry-policy.js';
 import { catalogOf, isMachine, machinesIn } from '../../runtime/xstate/internals.js';
 import type { Definition, Migrate } from './definition.js';
-import type { HostSettings, RetryPolicy } from './ports.js';
+import type { HostSettings } from './ports.js';
 import type { Creation } from './record/address.js';
 import { type CommittedStep, DEFAULT_HISTORY, type HistoryOptions } from './record/history.js';
 import { copyOf, warnOnce } from './record/values.js';
@@ -25,38 +30,6 @@ import { checkXState } from './xstate/probe.js';
  * const machines = { order, account } satisfies Machines;
  */
 export type Machines = Readonly<Record<string, AnyStateMachine>>;
-
-/**
- * How a promise is retried. All attempts have the same idempotency key, and only the last error
- * reaches the machine. An attempt that a crash interrupts runs again, and does not count.
- *
- * @example
- * const charge: RetryOptions = { maxAttempts: 5, backoff: { initialMs: 200 }, timeoutMs: 10_000 };
- * const durable = await startDurable({ machines: { order }, retries: { charge }, memory: true });
- */
-export interface RetryOptions {
-  /** The number of attempts, including the first, up to 1,000; default 3. */
-  readonly maxAttempts?: number;
-  /**
-   * The delays between attempts; default: 1 s at first, doubling up to 60 s. A function receives
-   * the number of the failed attempt, from 1, and its error. It returns the delay in milliseconds,
-   * or undefined for the default delay.
-   */
-  readonly backoff?:
-    | { readonly initialMs?: number; readonly factor?: number; readonly maxMs?: number }
-    | {
-        // biome-ignore lint/suspicious/noExplicitAny: a promise may reject with any value.
-        (attempt: number, error: any): number | undefined;
-        // A program may read these fields without first checking for a function.
-        readonly initialMs?: never;
-        readonly factor?: never;
-        readonly maxMs?: never;
-      };
-  /** An attempt that runs this long is aborted with a `TimeoutError`; default: no limit. */
-  readonly timeoutMs?: number;
-  /** If it returns false, the machine receives the error at once; default: retry all errors. */
-  isRetryable?(error: unknown): boolean;
-}
 
 /** The options of `startDurable` that concern the machines. */
 export interface MachineOptions<M extends Machines = Machines> {
@@ -293,48 +266,14 @@ function retriesOf(
       const advice = "use an invoke's src, not its id";
       throw usage(`${option} names no promise in setup({ actors }) or in 'actors'; ${advice}`);
     }
-    checkObject(option, given, '{ maxAttempts: 5 }');
-    checkOptions(option, given, { maxAttempts: 0, backoff: 0, timeoutMs: 0, isRetryable: 0 });
-    const { maxAttempts = 3, backoff = {}, timeoutMs, isRetryable = () => true } = given;
-    integer(`${option}.maxAttempts`, maxAttempts, 1, 1_000);
-    if (timeoutMs !== undefined) integer(`${option}.timeoutMs`, timeoutMs, 1, DELAY_MS_MAX);
-    if (typeof isRetryable !== 'function' || types.isAsyncFunction(isRetryable)) {
-      throw usage(`${option}.isRetryable must be a synchronous function`);
-    }
-    const delays = backoffOf(`${option}.backoff`, backoff);
-    return { name, logics, maxAttempts, ...delays, timeoutMs, isRetryable };
+    return { ...retryPolicyOf(name, given), logics };
   });
-}
-
-/** A function keeps the default delays, which apply if it returns no valid delay. */
-function backoffOf(
-  option: string,
-  backoff: NonNullable<RetryOptions['backoff']>,
-): Pick<RetryPolicy, 'initialMs' | 'factor' | 'maxMs' | 'backoff'> {
-  if (typeof backoff === 'function') {
-    if (types.isAsyncFunction(backoff)) throw usage(`${option} must be a synchronous function`);
-    return { ...backoffOf(option, {}), backoff };
-  }
-  checkObject(option, backoff, '{ initialMs: 1000 }, or a function of the attempt and the error');
-  checkOptions(option, backoff, { initialMs: 0, factor: 0, maxMs: 0 });
-  const { initialMs = 1_000, factor = 2, maxMs = Math.max(60_000, initialMs) } = backoff;
-  integer(`${option}.initialMs`, initialMs, 0, DELAY_MS_MAX);
-  integer(`${option}.maxMs`, maxMs, 0, DELAY_MS_MAX);
-  if (!Number.isFinite(factor) || factor < 1) {
-    throw usage(`${option}.factor must be a number from 1, not ${String(factor)}`);
-  }
-  return { initialMs, factor, maxMs };
 }
 
 /** Several machines may use the same name for different logic. The result omits machines. */
 function logicsNamed(name: string, actors: ReadonlyMap<string, AnyActorLogic>): AnyActorLogic[] {
   const catalogs = [actors, ...machinesIn(actors.values()).map(catalogOf)];
   return catalogs.flatMap((it) => it.get(name) ?? []).filter((it) => !isMachine(it));
-}
-
-function checkObject(option: string, value: unknown, example: string): void {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return;
-  throw usage(`${option} must be an object, such as ${example}`);
 }
 
 function perMachine<T>(
@@ -353,11 +292,6 @@ function perMachine<T>(
     if (!isValid(value)) throw usage(`${option}.${name} must be ${expected}`);
   }
   return new Map(given);
-}
-
-function integer(option: string, value: number, min: number, max: number): number {
-  if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw usage(`${option} must be a whole number from ${min} to ${max}, not ${String(value)}`);
 }
 
 export function checkName(what: string, name: unknown): void {

@@ -32,22 +32,6 @@ export function instanceRef<Event extends EventObject = AnyEventObject>(
 }
 
 /**
- * The idempotency key of an invoked promise, callback or observable. The key stays the same when
- * the job runs again after a crash, and differs for every other invocation. Under plain XState,
- * each actor gets a random key.
- *
- * @example
- * const charge = fromPromise(({ input, self }) => {
- *   return payments.charge(input.cents, { idempotencyKey: idempotencyKeyOf(self) });
- * });
- */
-export function idempotencyKeyOf(self: { readonly sessionId: string }): string {
-  const actor = self as { idempotencyKey?: string };
-  actor.idempotencyKey ??= crypto.randomUUID();
-  return actor.idempotencyKey;
-}
-
-/**
  * Whether `close()` has aborted the signal of a promise, which will therefore run again. It is
  * false if the machine has cancelled the promise.
  *

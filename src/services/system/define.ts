@@ -4,10 +4,12 @@ import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.j
 import { usage } from '../../runtime/support/errors.js';
 import type { Model } from '../../runtime/support/history-types.js';
 import type { NamesOf } from '../../runtime/support/misspelt.js';
+import type { RetryOptions } from '../../runtime/support/retry-policy.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
 import type { SystemMigrate } from './deploys/migration.js';
 import { checkFields } from './fields.js';
 import { APPLICATION } from './messaging/addresses.js';
+import { checkConcurrency, checkRetries } from './promise-options.js';
 import { requestsOf, type SystemRequests } from './requests.js';
 import { assertRunnable } from './supported.js';
 
@@ -36,6 +38,10 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
    * beginning, as the timeouts of a protocol need.
    */
   readonly keepDeadlines?: boolean;
+  /** How invoked promises run again after a rejection, by the name of their logic or their id. */
+  readonly retries?: Readonly<Record<string, RetryOptions>>;
+  /** How long the `idempotencyKey` of a call is remembered. Default: one hour. */
+  readonly idempotencyKeyTtlMs?: number;
   /** `startSystem` calls it for each stored state that does not fit, or has another `version`. */
   readonly migrate?: SystemMigrate<NoInfer<M>>;
 }
@@ -139,6 +145,8 @@ export type SystemStub<Memory = Any, Tools = unknown> = (
     /** The name of the invoking actor, or the address of the member. */
     readonly actor: string;
     readonly memory: Memory;
+    /** See `idempotencyKeyOf`. */
+    readonly idempotencyKey: string;
     /** A number from 0 up to 1, which the seed determines. */
     random(): number;
     /** Returns one of the options. A seed picks one, and the exhaustive search tries each. */
@@ -170,7 +178,7 @@ export interface CallbackTools {
 }
 
 /**
- * A system of named actors. Only the simulator reads the fields other than `actors` and `lossy`.
+ * A system of named actors. Production reads only `actors`, `lossy` and `concurrency`.
  *
  * @example
  * const config: SystemConfig = { actors: { a: { machine: createMachine({}) } } };
@@ -182,6 +190,8 @@ export interface SystemConfig<M extends Machines = Machines, Memory = Any> {
    * the listed actors and families may be lost instead, as a protocol expects. True lists all.
    */
   readonly lossy?: boolean | readonly string[];
+  /** The most promises of one name that run at once in the system. Others wait, oldest first. */
+  readonly concurrency?: Readonly<Record<string, number>>;
   /** Must hold after every step. */
   readonly invariant?: SystemCheck<M, Memory>;
   /** Must become true after the faults stop. */
@@ -248,6 +258,7 @@ const SYSTEM_FIELDS: NamesOf<SystemSource> = {
   actors: 'object',
   families: 'object',
   lossy: undefined,
+  concurrency: 'object',
   requests: 'object',
   invariant: 'function',
   eventually: 'function',
@@ -263,6 +274,8 @@ const ACTOR_FIELDS: NamesOf<SystemActor> = {
   input: undefined,
   persist: 'boolean',
   keepDeadlines: 'boolean',
+  retries: 'object',
+  idempotencyKeyTtlMs: 'number',
   migrate: 'function',
 };
 const FAMILY_FIELDS: NamesOf<SystemFamily> = {
@@ -309,6 +322,8 @@ export function defineSystem<
   }
   if ('linearizable' in config) checkModel(config.linearizable);
   checkSelection('lossy', config.lossy ?? false, names);
+  const machines = Object.values<SystemActor>({ ...actors, ...families }).map((it) => it.machine);
+  checkConcurrency(machines, config.concurrency ?? {});
   checkFaults(config.faults ?? {}, names);
   requestsOf(config);
   return { ...config, actors, [SYSTEM]: true } as unknown as SystemDefinition<M, F>;
@@ -336,7 +351,14 @@ function checkActor(kind: 'actor' | 'family', name: string, actor: SystemActor):
   if (actor.migrate && !actor.persist) {
     throw usage(`${where} has 'migrate', but stores no state; add 'persist: true'`);
   }
+  if (
+    actor.idempotencyKeyTtlMs !== undefined &&
+    !(actor.persist && actor.idempotencyKeyTtlMs > 0)
+  ) {
+    throw usage(`idempotencyKeyTtlMs of ${where} must be above 0, and needs 'persist: true'`);
+  }
   assertRunnable(where, actor);
+  checkRetries(where, actor.machine, actor.retries ?? {});
 }
 
 /** Undefined is refused too, because a misspelled `models.vk` would turn the check off. */

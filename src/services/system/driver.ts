@@ -16,6 +16,7 @@ import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import { describeFailure } from '../../runtime/host/failure.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
+import { type CallDriver, Calls } from './calls/calls.js';
 import type { SystemActor } from './define.js';
 import {
   ACTOR_COUNTERS,
@@ -29,10 +30,10 @@ import type { InstanceDriver, MachineInstance, StepFailure } from './instance.js
 import type { StoredLetter } from './links/dead-letters.js';
 import type { LinkDriver, LinkHost } from './links/link-host.js';
 import { backlogError, Links } from './links/links.js';
-import { outgoing } from './messaging/addresses.js';
+import { outgoing, splitKeyAddress } from './messaging/addresses.js';
 import { type Delivery, deliveryOf, linkedDeliveryOf } from './messaging/delivery.js';
-import { EXPECTED, isFrame } from './messaging/frames.js';
-import { encodeMessage, type Rejection, refusalOf } from './messaging/messages.js';
+import { EXPECTED, isCallProbe, isFrame } from './messaging/frames.js';
+import { encodeMessage, type Rejection } from './messaging/messages.js';
 import { nameOfPeer, type Peer } from './messaging/peers.js';
 import { Outbox } from './outbox.js';
 import { visitObjects } from './stepping/plain-data.js';
@@ -40,6 +41,7 @@ import type { Effect } from './stepping/stepper.js';
 import type { KeptMessage } from './storage/link-rows.js';
 import type { Invoke } from './storage/records.js';
 import type { RowLog } from './storage/row-log.js';
+import type { RowKey } from './storage/rows.js';
 
 /**
  * Messages leave at the end of a turn, so short turns let their receivers work in parallel. A
@@ -55,11 +57,6 @@ const STEPS_PER_CLOCK_READ = 8;
 /** While the system is above the limit of its backlog, due timers wait for this one. */
 const BACKLOG_TIMER = 'backlog';
 const BACKLOG_POLL_MICROS = 100_000;
-
-const ANSWERS = {
-  handled: encodeMessage('handled', { type: 'handled' }),
-  finished: encodeMessage('finished', { type: 'finished' }),
-};
 
 /** The arguments of a driver's constructor. */
 export interface DriverParts<Host extends MachineHost = MachineHost> {
@@ -103,6 +100,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   protected log!: RowLog;
   /** Undefined if the host has no links. */
   protected links: Links | undefined;
+  #calls!: Calls;
   /** The time at which the turn started. */
   protected now: Micros = 0;
   /** A named actor has crashed, and waits for the disk before it exits. It loses its mailbox. */
@@ -111,6 +109,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   readonly #posted: (() => void)[] = [];
   /** The events that the last of those inputs will handle, if `postEvent` has posted it. */
   #lateEvents: (() => void)[] | undefined;
+  /** For each promise under a `concurrency` limit, the function that gives up its slot. */
+  readonly #slots = new Map<Invoke, () => void>();
   #isTurnOver = (): boolean => false;
   /** The timers that are due, but wait for the backlog to shrink. */
   readonly #waitingTimers = new Set<string>();
@@ -207,12 +207,15 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   protected open(log: RowLog): void {
     const { links } = this.host;
     this.log = log;
-    this.links = links && new Links(this.#linkDriver(links), [...log.linkRows()]);
+    const rows = [...log.linkRows()];
+    this.links = links && new Links(this.#linkDriver(links), rows);
+    this.#calls = new Calls(this.#callDriver(), rows);
   }
 
   /** Writes the changed rows, at the end of a batch. */
   protected write(): void {
     this.links?.seal();
+    this.#calls.seal();
     this.outbox.written(this.log.write(this.ports.storage));
   }
 
@@ -289,13 +292,35 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   send(from: Address, { to, event, payload }: Extract<Effect, { type: 'send' }>): void {
     const message = outgoing(this.host.names, { from, to }, payload);
     this.receivers?.push(message.to);
-    if (!this.links?.send(message, event.type)) this.#sendWhenStored(message);
+    const ownKey = message.to === this.context.name ? splitKeyAddress(to) : undefined;
+    if (ownKey !== undefined) this.#calls.onKeyReply(ownKey.tag, from, payload);
+    else if (message.rpc === 'reply') this.#calls.reply(message);
+    else if (!this.links?.send(message, event.type)) this.#sendWhenStored(message);
   }
 
   stopInvoke(invoke: Invoke): void {
     const running = this.running.get(invoke);
     this.running.delete(invoke);
     running?.stop();
+    this.releaseSlot(invoke);
+  }
+
+  whenAllowed(invoke: Invoke, start: () => void): void {
+    const { slots } = this.host;
+    const name = slots?.limitOf(invoke);
+    if (slots === undefined || name === undefined) {
+      start();
+      return;
+    }
+    const release = slots.acquire(name, invoke.sinceMs ?? 0, () => {
+      this.post('slot', invoke.id, () => this.#slots.has(invoke) && !this.hasCrashed && start());
+    });
+    this.#slots.set(invoke, release);
+  }
+
+  releaseSlot(invoke: Invoke): void {
+    this.#slots.get(invoke)?.();
+    this.#slots.delete(invoke);
   }
 
   #sendWhenStored(message: Outgoing): void {
@@ -317,7 +342,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   #receiveMessage(envelope: Envelope): void {
     if (this.#ignoresServers && envelope.from.includes('@')) return;
     if (this.links !== undefined && isFrame(envelope.payload)) {
-      this.links.onFrame(envelope);
+      if (isCallProbe(envelope.payload)) this.#calls.onProbe(envelope.from);
+      else this.links.onFrame(envelope);
       return;
     }
     const delivery = deliveryOf(envelope, this.host.names.server);
@@ -326,18 +352,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       warnOnce('CONCLAVE_MESSAGE', `${problem}, because they are not events of a system`);
       this.host.addCount?.(ACTOR_COUNTERS.dropped, 1);
     } else if (delivery.caller === undefined) this.#reportDrop(delivery, this.#pass(delivery));
-    else if (this.links?.isFull && delivery.kind !== 'remove') {
-      this.#sendWhenStored(refusalOf(envelope, describeFailure(backlogError()), 'full'));
-    } else this.#answer(envelope, delivery, this.#pass(delivery));
-  }
-
-  #answer(envelope: Envelope, { kind, caller }: Delivery, rejection: Rejection | undefined): void {
-    if (rejection !== undefined && rejection.reason !== 'finished') {
-      this.#sendWhenStored(refusalOf(envelope, describeFailure(rejection.error)));
-    } else if (rejection !== undefined || kind !== 'event') {
-      const answer = rejection === undefined ? ANSWERS.handled : ANSWERS.finished;
-      this.#sendWhenStored(outgoing(this.host.names, { from: '', to: caller as Address }, answer));
-    }
+    else this.#calls.receive(envelope, delivery);
   }
 
   #reportDrop({ event, from }: Delivery, rejection: Rejection | undefined): void {
@@ -347,7 +362,13 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   }
 
   #pass(delivery: Delivery): Rejection | undefined {
-    if (delivery.from.includes('@')) visitObjects(delivery.event, markServer);
+    const { from, to, event } = delivery;
+    const key = splitKeyAddress(to);
+    if (key !== undefined) {
+      this.#calls.onKeyReply(key.tag, from, encodeMessage('event', event));
+      return undefined;
+    }
+    if (from.includes('@')) visitObjects(event, markServer);
     return this.deliver(delivery);
   }
 
@@ -356,11 +377,32 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     const delivery = linkedDeliveryOf(message, { flags, mayCreate });
     const type = delivery?.event.type ?? '';
     const isOutdated = flags & EXPECTED && !this.host.links?.drivers.get(to)?.handles(type);
-    if (delivery === undefined || isOutdated) {
+    if (delivery === undefined || (isOutdated && !splitKeyAddress(delivery.to))) {
       const problem = `since a deploy, no state of '${delivery?.to ?? to}' handles '${type}'`;
       return { reason: 'ignored', error: new ConclaveError('EVENT_IGNORED', problem) };
     }
     return this.#pass(delivery);
+  }
+
+  #setRow(key: RowKey, value: Uint8Array | undefined): void {
+    this.outbox.holdBack();
+    this.log.set(key, value);
+  }
+
+  #callDriver(): CallDriver {
+    const { host, spec, outbox } = this;
+    return {
+      names: host.names,
+      outbox,
+      spec,
+      marks: host.callMarks,
+      isRestart: this.context.incarnation > 1,
+      setRow: (key, value) => this.#setRow(key, value),
+      unixMs: () => host.unixMs(),
+      send: (message) => this.ports.router.send(message),
+      deliver: (delivery) => this.#pass(delivery),
+      backlogError: () => (this.links?.isFull ? backlogError() : undefined),
+    };
   }
 
   #linkDriver(host: LinkHost): LinkDriver {
@@ -370,10 +412,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       names: this.host.names,
       host,
       outbox,
-      setRow: (key, value) => {
-        outbox.holdBack();
-        this.log.set(key, value);
-      },
+      setRow: (key, value) => this.#setRow(key, value),
       send: (to, payload) => ports.router.send({ to, kind: 'custom', payload }),
       post: (work) => this.post('links', '', work),
       setTimer: (name, micros) => ports.timers.set(name, micros),

@@ -84,6 +84,8 @@ export interface MachineHost extends StepperHost {
    * each reliable link.
    */
   readonly links?: LinkHost;
+  /** See `call-marks.ts`. A user's simulation has none. */
+  readonly callMarks?: Float64Array;
   /** The application has set a supervision policy, toward which every exception counts. */
   readonly countsEveryException: boolean;
   /** The time in milliseconds on the supervisor's clock. */

@@ -7,6 +7,8 @@ import type { SystemDefinition } from './define.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 
 export type { RejectionReason } from '../../runtime/support/errors.js';
+export type { RetryOptions } from '../../runtime/support/retry-policy.js';
+export { idempotencyKeyOf } from '../../runtime/xstate/invoke-key.js';
 export type { ActorHealth, SystemHealth } from './application/health.js';
 export type { ActorInspection, ActorTimer } from './application/inspection.js';
 export type { CheckDeployOptions, SystemDeployReport } from './check-deploy.js';

@@ -7,13 +7,12 @@
  *   down. Each later start repeats the step.
  * - Any other failure stops the instance, and its driver has it restarted.
  */
-import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import type { StepListener } from '../../../actors/define-actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
-import { catalogOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemFamily } from './define.js';
 import type { MachineHost, PublishedState, RunningInvoke } from './host.js';
@@ -21,6 +20,7 @@ import type { Delivery } from './messaging/delivery.js';
 import { assertEvent, plainEvent, type Rejection } from './messaging/messages.js';
 import { hideSender, withSender } from './messaging/peers.js';
 import type { Outbox } from './outbox.js';
+import { invokesPromise } from './promise-options.js';
 import { type IdleStage, STOPPED, type Stage } from './stages.js';
 import { eventOfTimer, restartInputs, settleInvoke } from './stepping/machine-inputs.js';
 import { type Effect, MachineStepper, type Step } from './stepping/stepper.js';
@@ -31,9 +31,9 @@ import {
   type Invoke,
   isSameBytes,
   type StoredOutcome,
+  type Timer,
 } from './storage/records.js';
 import { copyOfOutcome, recordWithOutcomes, unstorableError } from './storage/stored-outcomes.js';
-import { isPromise } from './supported.js';
 
 /** Once the records of a batch are this large, subscribers skip to its last one. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -66,6 +66,9 @@ export interface InstanceDriver {
   postEvent(work: () => void, sources: Iterable<Invoke>): void;
   send(from: Address, message: Extract<Effect, { type: 'send' }>): void;
   stopInvoke(invoke: Invoke): void;
+  /** Calls `start` when `concurrency` allows it, unless the invoke is stopped first. */
+  whenAllowed(invoke: Invoke, start: () => void): void;
+  releaseSlot(invoke: Invoke): void;
   /** Receives each step of an instance, before its effects. */
   observe(instance: MachineInstance, ...step: Parameters<StepListener>): void;
   /** Called when `instance.record` has changed. */
@@ -211,6 +214,11 @@ export class MachineInstance {
   fireTimer(name: string): void {
     const stepper = this.#stepper;
     if (!stepper?.timers.has(name)) return;
+    const { attempt } = stepper.timers.get(name) as Timer;
+    if (attempt === 'timeout') {
+      this.#timeOut(stepper, stepper.timers.get(name) as Timer);
+      return;
+    }
     const before = stepper.checkpoint();
     const timer = stepper.takeTimer(name);
     const event = eventOfTimer(timer, this.name);
@@ -363,8 +371,11 @@ export class MachineInstance {
     const driver = this.#driver;
     if (effect.type === 'microstep') return;
     if (effect.type === 'send') driver.send(this.name, effect);
-    else if (effect.type === 'setTimer') driver.setTimer(this, effect.name, effect.micros);
-    else if (effect.type === 'cancelTimer') driver.cancelTimer(this, effect.name);
+    else if (effect.type === 'setTimer') {
+      // Where turns take time, an attempt's timeout starts with the attempt; see `#invoke`.
+      if (effect.timer.attempt === 'timeout' && driver.host.now !== undefined) return;
+      driver.setTimer(this, effect.name, effect.micros);
+    } else if (effect.type === 'cancelTimer') driver.cancelTimer(this, effect.name);
     else if (effect.type === 'emit') {
       driver.outbox.whenStored(() => driver.host.emit(this.name, effect.payload));
     } else if (this.#stage.name === 'recovering') this.#stage.postponed.push(effect);
@@ -403,27 +414,57 @@ export class MachineInstance {
       });
     };
     const settle = (outcome: Outcome): void => {
-      // A promise whose function throws settles before it is in `running`.
-      const logic = catalogOf(spec.machine).get(invoke.src) as AnyActorLogic;
-      const isKept = spec.persist === true && isPromise(logic);
-      if (isKept && this.#stepper === stepper) {
-        getOrAdd(driver.settled, this, () => new Map()).set(invoke, copyOfOutcome(outcome));
-      }
+      this.#noteOutcome(stepper, invoke, outcome);
       driver.post('invoke', invoke.id, () => {
         driver.running.delete(invoke);
-        if (this.#stepper !== stepper) return;
-        const failure = stepper.isPending(invoke) ? this.#settle(invoke, outcome) : undefined;
-        // A restart would only repeat the step, or fail to store its state in the same way.
-        this.#crashOn(failure && { ...failure, isFinal: isKept || failure.isUnstorable === true });
-        const settled = driver.settled.get(this);
-        if (settled?.delete(invoke) && settled.size === 0) driver.settled.delete(this);
+        driver.releaseSlot(invoke);
+        this.#handleOutcome(stepper, invoke, outcome);
       });
     };
-    driver.outbox.whenStored(() => {
+    const start = (): void => {
       // The record keeps the invoke for the next start.
-      if (spec.persist && host.isClosing()) return;
+      if (host.isClosing() && (spec.persist || invoke.attempt !== undefined)) {
+        driver.releaseSlot(invoke);
+        return;
+      }
+      const timeout = host.now && spec.retries && stepper.attemptTimerOf(invoke, 'timeout');
+      if (timeout && this.#stepper === stepper && stepper.isPending(invoke)) {
+        driver.setTimer(this, timeout, (stepper.timers.get(timeout) as Timer).delayMicros);
+      }
       driver.running.set(invoke, host.invoke(this.name, own, { send, settle }));
-    });
+    };
+    driver.outbox.whenStored(() => driver.whenAllowed(invoke, start));
+  }
+
+  /** A persistent instance stores the outcome of a promise if it crashes before its step. */
+  #keepsOutcomeOf({ src }: Invoke): boolean {
+    const { persist, machine } = this.#driver.spec;
+    return persist === true && invokesPromise(machine, src);
+  }
+
+  #noteOutcome(stepper: MachineStepper, invoke: Invoke, outcome: Outcome): void {
+    if (this.#stepper !== stepper || !this.#keepsOutcomeOf(invoke)) return;
+    getOrAdd(this.#driver.settled, this, () => new Map()).set(invoke, copyOfOutcome(outcome));
+  }
+
+  #handleOutcome(stepper: MachineStepper, invoke: Invoke, outcome: Outcome): void {
+    if (this.#stepper !== stepper) return;
+    const failure = stepper.isPending(invoke) ? this.#settle(invoke, outcome) : undefined;
+    // A restart would only repeat the step, or fail to store its state in the same way.
+    const isFinal = failure && (this.#keepsOutcomeOf(invoke) || failure.isUnstorable === true);
+    this.#crashOn(failure && { ...failure, isFinal: isFinal === true });
+    const { settled } = this.#driver;
+    if (settled.get(this)?.delete(invoke) && settled.get(this)?.size === 0) settled.delete(this);
+  }
+
+  #timeOut(stepper: MachineStepper, timer: Timer): void {
+    const invoke = stepper.invokeWithId(timer.invoke) as Invoke;
+    // The promise has settled in time, and its outcome waits in the mailbox.
+    if (this.#driver.settled.get(this)?.has(invoke)) return;
+    const outcome = { error: stepper.timeoutOf(timer) };
+    this.#driver.stopInvoke(invoke);
+    this.#noteOutcome(stepper, invoke, outcome);
+    this.#handleOutcome(stepper, invoke, outcome);
   }
 
   /** If the step fails, the invoke stays pending. */

@@ -75,6 +75,11 @@ export interface EventOptions extends CallOptions {
   readonly strict?: boolean;
   /** With false, the call rejects with `NOT_FOUND` instead of creating a member. Default true. */
   readonly create?: boolean;
+  /**
+   * A later call with the same key and event applies nothing, and gives this call's result. The key
+   * belongs to one persistent actor or member, and lasts for its `idempotencyKeyTtlMs`.
+   */
+  readonly idempotencyKey?: string | undefined;
 }
 
 /**

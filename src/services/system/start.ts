@@ -17,11 +17,11 @@ import { localPath } from '../../runtime/support/user-module.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
 import {
+  type Application,
   applicationOf,
   type HostedSystem,
   healthMonitorOf,
   reportExit,
-  reportRestart,
 } from './application/application.js';
 import { type BackupSource, Backups } from './application/backup.js';
 import type { HealthMonitor } from './application/health.js';
@@ -82,18 +82,20 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   if (options.dataDir !== undefined && !options.isDataTemporary) requirePersist(definition);
   const placements = place(definition, options);
   let monitor: HealthMonitor | undefined;
+  let application: Application | undefined;
   const eventObserver = (event: SystemEvent): void => {
     monitor?.onEvent(event);
-    const { reader, input } = placements.get(event.actor) ?? {};
+    const placement = placements.get(event.actor);
+    const { reader, input } = placement ?? {};
     // The mailbox has ended with its actor, and must not hold back the families.
     if (event.type === 'exited' && input)
       input.mailboxes.loads[input.mailboxes.index] = EXITED_LOAD;
     // The new thread is reachable only after this call has returned.
     if (event.type === 'spawned') queueMicrotask(() => reader?.open(system.channel(event.actor)));
     if (event.type === 'spawned' && event.incarnation > 1) {
-      queueMicrotask(() => reportRestart(placements, event.actor));
+      queueMicrotask(() => application?.onRestart(event.actor));
     }
-    if (event.type === 'exited' && reader) reportExit(reader, event);
+    if (event.type === 'exited' && placement) reportExit(placement, event);
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   if (typeof options.dataDir === 'string') adoptBackup(resolve(options.dataDir));
@@ -115,7 +117,8 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     monitor = healthMonitorOf(system.network, placements, names);
     const backups = new Backups({ system, dataDir, readers });
     const opened = { definition, system, names, placements, monitor, backups, counters };
-    const running = runningSystem(opened);
+    application = applicationOf(opened);
+    const running = runningSystem(opened, application);
     await options.beforeStart?.(system);
     warnOfSkippedState(system, skipped);
     await spawnAll(opened, url, options);
@@ -176,9 +179,8 @@ async function spawnAll(opened: OpenSystem, module: string, options: SystemOptio
   await Promise.all(spawns);
 }
 
-function runningSystem(opened: OpenSystem): RunningSystem {
+function runningSystem(opened: OpenSystem, { references, calls }: Application): RunningSystem {
   const { system, names } = opened;
-  const { references, calls } = applicationOf(opened);
   for (const family of names.families) system.network.alias(family, partitionsOf(family));
   return {
     ...calls,

@@ -46,6 +46,7 @@ interface LoadedSystem {
   readonly system: SystemDefinition;
   readonly names: SystemNames;
   readonly drivers: ReadonlyMap<Address, LocalDriver>;
+  readonly concurrency: SystemDefinition['concurrency'];
   readonly loads: MailboxLoads;
   readonly rejections: UnhandledRejections;
   /** Resolves when no actor of the system is loading. */
@@ -106,7 +107,8 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
   const system = requireSystem(await loadModule(input.module));
   const names = threadNames(system, input.server);
   const loads = new MailboxLoads(input.mailboxes.loads, names);
-  return { system, names, drivers: localDriversOf(system, names), rejections, loads };
+  const drivers = localDriversOf(system, names);
+  return { system, names, drivers, concurrency: system.concurrency, rejections, loads };
 }
 
 function partitionOnThread(

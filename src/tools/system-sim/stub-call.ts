@@ -63,6 +63,7 @@ export class StubCall {
       random: () => world.random.uint32() / 2 ** 32,
       choose: (options) => this.#choose(world, options),
       input: copyData(this.#invoke.input),
+      idempotencyKey: this.#invoke.key as string,
       ...tools,
     });
     if (output instanceof Promise && !world.awaitsPromise) {

@@ -3,7 +3,6 @@ import '../../runtime/host/refuse-bundling.js';
 import { usage } from '../../runtime/support/errors.js';
 import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import { checkThreadOptions } from '../../runtime/system/system-names.js';
-import { applicationOf } from '../../services/system/application/application.js';
 import {
   isSystem,
   type SystemDefinition,
@@ -72,7 +71,7 @@ export function testSystem<S extends SystemDefinition>(
   const { stubs = {}, ...hostOptions } = options;
   const host = new TestHost(withStubs(definition, stubs), hostOptions);
   const { scheduler, monitor } = host;
-  const { references, calls: application } = applicationOf(host.hosted);
+  const { references, calls: application } = host.application;
   const calls = new Calls(scheduler, monitor);
   host.start();
 

@@ -154,7 +154,8 @@ export class TestActor {
     const { spec, input, names, drivers, scheduler, monitor, stubs } = this.#parts;
     // With a counter that never changes, the reporter does not poll the port.
     const feed = { ...input.feed, requested: sharedCounters() };
-    const host = threadHost(spec, { names, drivers }, { ...input, feed }, context);
+    const { concurrency } = monitor.system;
+    const host = threadHost(spec, { names, drivers, concurrency }, { ...input, feed }, context);
     const random = stream(context.incarnation, `machine ${context.name}`);
     const withGlobals = monitor.globalsOf(context.name, random);
     const timers = { ...context, after: scheduler.after } as SimPortContext;

@@ -1,4 +1,5 @@
 /** Stands in for the `ActorSystem`: it routes messages, and starts, kills and supervises actors. */
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { concatenate } from '../../../actors/codec/bytes.js';
 import type { Address, Envelope, Outgoing } from '../../../actors/ports.js';
 import type { ThreadDeath } from '../../runtime/host/actor-thread.js';
@@ -8,10 +9,11 @@ import { MemoryLog } from '../../runtime/storage/log/memory-log.js';
 import { type Abortable, abortableCall } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import {
+  type Application,
+  applicationOf,
   type HostedSystem,
   healthMonitorOf,
   reportExit,
-  reportRestart,
   type SystemHost,
 } from '../../services/system/application/application.js';
 import { type Placement, place } from '../../services/system/application/placement.js';
@@ -51,6 +53,8 @@ export class TestHost implements SystemHost {
   readonly scheduler = new Scheduler(() => this.#stopEndlessWork());
   readonly monitor: Monitor;
   readonly hosted: HostedSystem;
+  readonly application: Application;
+  readonly clusterVersion = CLUSTER_VERSION;
   readonly #stubs: TestStubs;
   readonly #options: HostOptions;
   readonly #slots = new Map<Address, Slot>();
@@ -90,6 +94,7 @@ export class TestHost implements SystemHost {
     );
     const counters = sharedCounters(SYSTEM_COUNTERS.length);
     this.hosted = { system: this, names, placements, monitor, counters };
+    this.application = applicationOf(this.hosted);
   }
 
   /** Throws `ACTOR_FAILED` if the first step of an actor throws. */
@@ -193,7 +198,7 @@ export class TestHost implements SystemHost {
     });
     monitor.onEvent({ type: 'spawned', actor: name, incarnation: slot.incarnation });
     slot.actor.start();
-    if (slot.incarnation > 1) reportRestart(this.hosted.placements, name);
+    if (slot.incarnation > 1) this.application.onRestart(name);
   }
 
   #bootForCaller(slot: Slot): void {
@@ -212,7 +217,7 @@ export class TestHost implements SystemHost {
     this.monitor.note(name, () => 'crashes');
     this.#stop(slot, { cause: 'failed', error }, backoffMs);
     slot.crash = error;
-    this.#endpoint.actorCrashed(name, error);
+    this.#endpoint.actorCrashed(name, error, backoffMs);
     if (backoffMs === undefined) return;
     slot.cancelRestart = this.scheduler.after(backoffMs * 1000, () => this.#recover(slot));
   }
@@ -232,14 +237,14 @@ export class TestHost implements SystemHost {
   }
 
   #stop(slot: Slot, death: ThreadDeath = { cause: 'killed' }, restartInMs?: number): void {
-    const { name, actor, incarnation, reader } = slot;
+    const { name, actor, incarnation } = slot;
     slot.cancelRestart?.();
     if (actor === undefined) return;
     slot.actor = undefined;
     actor.stop();
     const event = { type: 'exited', actor: name, incarnation, death, restartInMs } as const;
     this.hosted.monitor.onEvent(event);
-    reportExit(reader, event);
+    reportExit(slot, event);
   }
 
   #stopEndlessWork(): void {

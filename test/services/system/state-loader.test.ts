@@ -312,3 +312,29 @@ test('migrate: the only entered state with its key takes the timer of a removed 
   const withId = (id: string) => only({ id, ...after(100) });
   t.same(dueAfter(withId('x'), withId('y'), 'a'), ['100.y 100']);
 });
+
+test('keys: a record without one gets it before its invoke runs, and migrate keeps it', async (t) => {
+  const invoking = (state: string, src: unknown) => {
+    const invoke = [
+      { src, input: { cents: 5 } },
+      { id: 'note', src: 'mail' },
+    ];
+    return specOf({ initial: state, states: { [state]: { invoke } } });
+  };
+  for (const [src, next, expected] of [
+    ['pay', 'pay', 'key 1'],
+    [fromPromise(async () => {}), fromPromise(async () => {}), 'key 1'],
+    ['pay', 'mail', undefined],
+  ]) {
+    let count = 0;
+    const old = invoking('a', src);
+    const host = new TestHost(old, [recordOf(old)], { newInvokeKey: () => `key ${++count}` });
+    t.equal(host.invokes.length, 0);
+    const record = host.settle().records.at(-1) as Uint8Array;
+    const migrate = ({ context, inputs }: Any) => {
+      return { value: 'b', context, inputs: { '0.m.b': inputs['0.m.a'] } };
+    };
+    const { invokes } = load({ ...invoking('b', next), migrate }, record).state;
+    t.same([host.invokes.length, ...invokes.map((it: Any) => it.key)], [2, expected, 'key 2']);
+  }
+});

@@ -10,14 +10,17 @@
  * message. The count then omits the instance until its next commit.
  */
 
-import { inspect } from 'node:util';
 import type { AnyEventObject } from 'xstate';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { Timer } from '../../../runtime/support/event-loop.js';
+import {
+  attemptTimeout,
+  type RetryPolicy,
+  retryDelayMs,
+} from '../../../runtime/support/retry-policy.js';
 import { instanceKeyOf, type Job, type JobSupervisor, type RunningJob } from '../definition.js';
 import { instanceError } from '../instance-errors.js';
-import { DELAY_MS_MAX } from '../options.js';
-import type { HostPorts, RetryPolicy } from '../ports.js';
+import type { HostPorts } from '../ports.js';
 
 export class Attempt implements JobSupervisor, RunningJob {
   /** Whether the job has reported its result. */
@@ -36,10 +39,10 @@ export class Attempt implements JobSupervisor, RunningJob {
   }
 
   start(checkLease: () => void): void {
-    const { name, timeoutMs } = this.#policy ?? {};
-    if (timeoutMs !== undefined) {
-      this.#timeout = this.#ports.loop.after(timeoutMs, () => {
-        const error = new DOMException(`'${name}' timed out after ${timeoutMs} ms`, 'TimeoutError');
+    const policy = this.#policy;
+    if (policy?.timeoutMs !== undefined) {
+      this.#timeout = this.#ports.loop.after(policy.timeoutMs, () => {
+        const error = attemptTimeout(policy);
         // A stopped job reports nothing, so a late result cannot follow this error.
         this.stop(error);
         this.#job.reject(error);
@@ -64,23 +67,8 @@ export class Attempt implements JobSupervisor, RunningJob {
   }
 
   retryDelayMs(error: unknown): number | undefined {
-    if (this.#policy === undefined) return undefined;
-    const { name, maxAttempts, initialMs, factor, maxMs, isRetryable, backoff } = this.#policy;
-    const { attempt } = this.#job;
-    try {
-      if (attempt >= maxAttempts || !isRetryable(error)) return undefined;
-    } catch (cause) {
-      this.#report(`retries.${name}.isRetryable threw`, cause);
-      return undefined;
-    }
-    const defaultMs = Math.min(maxMs, initialMs * factor ** (attempt - 1));
-    try {
-      const delayMs = backoff?.(attempt, error);
-      return delayMs === undefined ? defaultMs : checkedDelay(delayMs);
-    } catch (cause) {
-      this.#report(`retries.${name}.backoff failed, so the default delay applies`, cause);
-      return defaultMs;
-    }
+    const failed = { attempt: this.#job.attempt, error };
+    return this.#policy && retryDelayMs(this.#policy, failed, (...given) => this.#report(...given));
   }
 
   #report(problem: string, cause: unknown): void {
@@ -88,10 +76,4 @@ export class Attempt implements JobSupervisor, RunningJob {
     const message = `${problem} for ${key}: ${messageOf(cause)}`;
     this.#ports.onError(instanceError(key, 'APP', message, { cause }));
   }
-}
-
-function checkedDelay(delayMs: unknown): number {
-  if (typeof delayMs === 'number' && delayMs >= 0 && delayMs <= DELAY_MS_MAX) return delayMs;
-  const given = inspect(delayMs, { depth: 0, maxStringLength: 40 });
-  throw new RangeError(`it must return milliseconds from 0 to ${DELAY_MS_MAX}, not ${given}`);
 }

@@ -1,7 +1,8 @@
 /** Starts the jobs of all instances in a host, with the options `concurrency` and `retries`. */
 import { machineOf } from '../../../../actors/durable/protocol.js';
+import type { RetryPolicy } from '../../../runtime/support/retry-policy.js';
 import { instanceKeyOf, type Job, type RunningJob } from '../definition.js';
-import type { HostPorts, HostSettings, RetryPolicy } from '../ports.js';
+import type { HostPorts, HostSettings } from '../ports.js';
 import { Attempt } from './attempt.js';
 import { JobQueue, type Waiter } from './job-queue.js';
 

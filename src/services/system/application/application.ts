@@ -1,9 +1,11 @@
 /** An application's calls on a whole system. `startSystem` and `testSystem` share this code. */
+import { RELIABLE_LINKS_VERSION } from '../../../../actors/cluster-version.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
 import { checkOptions } from '../../../runtime/support/misspelt.js';
 import type { ActorSystem } from '../../../runtime/system/actor-system.js';
+import { noteExit } from '../calls/call-marks.js';
 import { APPLICATION, memberOf, partitionsOf, type SystemNames } from '../messaging/addresses.js';
 import type { CloseOptions, RunningSystem, ThreadsOnly } from '../options.js';
 import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
@@ -11,13 +13,15 @@ import { deadLetterCalls } from './dead-letter-calls.js';
 import { HealthMonitor, type Traffic } from './health.js';
 import type { Placement } from './placement.js';
 import { References } from './references.js';
-import type { SnapshotReader } from './snapshot-reader.js';
 
 /** Without `drainMs`, `close` waits this long, and again if it has waited for a promise. */
 const DEFAULT_DRAIN = { ms: 2_000, timesMax: 5 };
 
 /** Runs the named actors and the partitions, and routes their messages. */
-export type SystemHost = Pick<ActorSystem, 'endpoint' | 'kill' | 'restart' | 'drain' | 'close'>;
+export type SystemHost = Pick<
+  ActorSystem,
+  'endpoint' | 'kill' | 'restart' | 'drain' | 'close' | 'clusterVersion'
+>;
 
 /** A system whose actors may not have started yet. */
 export interface HostedSystem {
@@ -34,11 +38,15 @@ export interface HostedSystem {
 export interface Application {
   readonly references: References;
   readonly calls: Omit<RunningSystem, ThreadsOnly>;
+  /** Call this when a named actor or a partition has restarted, and can receive messages. */
+  onRestart(name: Address): void;
 }
 
 export function applicationOf(opened: HostedSystem): Application {
   const { system, names, placements, monitor } = opened;
-  const references = new References(system.endpoint(APPLICATION), names, placements);
+  const reachesServers = (): boolean => system.clusterVersion >= RELIABLE_LINKS_VERSION;
+  const endpoint = system.endpoint(APPLICATION);
+  const references = new References(endpoint, names, placements, reachesServers);
   const command = (method: 'kill' | 'restart'): RunningSystem['kill'] => {
     return async (name, options) => {
       if (method === 'restart' && references.closed !== undefined) throw references.closed;
@@ -62,13 +70,17 @@ export function applicationOf(opened: HostedSystem): Application {
     actors: Object.fromEntries([...names.actors].map((it) => [it, references.actor(it)])),
     families: Object.fromEntries([...names.families].map((it) => [it, references.family(it)])),
     deadLetters: deadLetterCalls(placements, (...given) => references.checked(...given)),
-    health: () => monitor.health(names.families),
+    health: () => monitor.health(names.families, references.caller.repeats),
     kill: command('kill'),
     restart: command('restart'),
     close,
     [Symbol.asyncDispose]: () => close(),
   };
-  return { references, calls };
+  const onRestart = (name: Address): void => {
+    references.caller.repeat(name);
+    reportRestart(placements, name);
+  };
+  return { references, calls, onRestart };
 }
 
 export function healthMonitorOf(
@@ -88,7 +100,7 @@ export function healthMonitorOf(
 }
 
 /** The senders of a restarted actor or partition need not wait for their next probe. */
-export function reportRestart(placements: HostedSystem['placements'], name: Address): void {
+function reportRestart(placements: HostedSystem['placements'], name: Address): void {
   const { index = -1 } = placements.get(name)?.input.mailboxes ?? {};
   for (const { reader, input } of placements.values()) {
     if (input.links.outgoingTo[index]) reader.notifyOfRestart(name);
@@ -97,10 +109,11 @@ export function reportRestart(placements: HostedSystem['placements'], name: Addr
 
 /** If the supervisor has given up, the reader rejects all calls until the next restart. */
 export function reportExit(
-  reader: SnapshotReader,
+  { reader, input }: Placement,
   { actor, death, restartInMs }: Extract<SystemEvent, { type: 'exited' }>,
 ): void {
   const { error: cause } = death;
+  noteExit(input.callMarks, death.cause === 'failed' ? 'failed' : 'killed');
   const isFinal = death.cause === 'failed' && restartInMs === undefined;
   reader.exited({ error: cause, isFinal });
   const message = `the actor '${actor}' crashed, and will not restart: ${messageOf(cause)}`;

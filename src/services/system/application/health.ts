@@ -120,14 +120,15 @@ export class HealthMonitor {
     }
   }
 
-  health(families: ReadonlySet<string>): SystemHealth {
+  /** `repeats` counts the calls that the application has sent again, instead of losing them. */
+  health(families: ReadonlySet<string>, repeats: ReadonlyMap<Address, number>): SystemHealth {
     const byOwner = new Map<string, ActorHealth>();
     const accounts = [...this.#accounts.values()];
     const senders = accounts.filter(({ links }) => links.own[OWN_CELLS.outgoing]);
     for (const [index, account] of accounts.entries()) {
       const owner = ownerOf(account.name);
       const atSenders = senders.reduce((sum, it) => sum + (it.links.outgoingTo[index] ?? 0), 0);
-      const own = this.#healthOf(account, atSenders);
+      const own = this.#healthOf(account, atSenders, repeats.get(account.name) ?? 0);
       const others = byOwner.get(owner);
       byOwner.set(owner, others === undefined ? own : combined(own, others));
     }
@@ -150,7 +151,7 @@ export class HealthMonitor {
     }
   }
 
-  #healthOf(account: Account, waitingAtSenders: number): ActorHealth {
+  #healthOf(account: Account, waitingAtSenders: number, repeats: number): ActorHealth {
     const { name, counters, status } = account;
     const { own } = account.links;
     const { unfinished, dropped } = this.#traffic(account);
@@ -161,7 +162,9 @@ export class HealthMonitor {
       waiting: unfinished - account.lost + waitingAtSenders + (own[OWN_CELLS.held] as number),
       outgoing: own[OWN_CELLS.outgoing] as number,
       deadLetters: own[OWN_CELLS.deadLetters] as number,
-      dropped: dropped + account.lost + (counters[ACTOR_COUNTERS.dropped] as number),
+      dropped:
+        Math.max(0, dropped + account.lost - repeats) +
+        (counters[ACTOR_COUNTERS.dropped] as number),
       exceptions: account.crashes + (counters[ACTOR_COUNTERS.exceptions] as number),
       lastError: this.#lastErrors.get(ownerOf(name)),
     };

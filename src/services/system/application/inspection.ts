@@ -5,7 +5,7 @@ import type { MemberStatus, RunState } from '../host.js';
 import type { ActorState, Timer } from '../storage/records.js';
 
 /**
- * A pending `after`, or a delayed `raise` or `sendTo`.
+ * A pending `after`, a delayed `raise` or `sendTo`, or the wait for a promise's next attempt.
  *
  * @example
  * const describe = ({ event, dueAt }: ActorTimer) => `${event.type} at ${dueAt?.toISOString()}`;
@@ -41,6 +41,9 @@ export interface ActorInspection<M extends AnyStateMachine = AnyStateMachine> {
     readonly id: string;
     readonly src: string;
     readonly input: unknown;
+    readonly idempotencyKey: string | undefined;
+    /** The number of the attempt that runs, or that a timer will start. It counts from 1. */
+    readonly attempt: number;
     /** The promise has settled, but its step has failed. `unstorable` explains a lost one. */
     readonly outcome?: { output?: unknown; error?: unknown; unstorable?: string };
   }[];
@@ -61,8 +64,12 @@ export function inspectionOf(state: ActorState | undefined, run: RunState): Acto
     isRunning: dueInMs !== undefined,
     snapshot,
     error: error && reportedError(error),
-    timers: timers.map(describe).sort((a, b) => a.remainingMs - b.remainingMs),
-    invokes,
+    timers: timers
+      .flatMap((timer, at) => (timer.attempt === 'timeout' ? [] : describe(timer, at)))
+      .sort((a, b) => a.remainingMs - b.remainingMs),
+    invokes: invokes.map(({ id, src, input, key, attempt = 1, outcome }) => {
+      return { id, src, input, idempotencyKey: key, attempt, ...(outcome && { outcome }) };
+    }),
   };
 }
 

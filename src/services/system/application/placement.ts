@@ -8,6 +8,7 @@ import { crashLogBytes, Supervisor } from '../../../runtime/host/supervision.js'
 import { actorPath } from '../../../runtime/storage/directory/actor-path.js';
 import { usage } from '../../../runtime/support/errors.js';
 import { listOf } from '../../../runtime/support/list-of.js';
+import { CALL_MARK_CELLS } from '../calls/call-marks.js';
 import type { SystemActor, SystemDefinition } from '../define.js';
 import { ACTOR_COUNTERS } from '../host.js';
 import { OWN_CELLS, SYSTEM_CELLS } from '../links/link-host.js';
@@ -17,6 +18,7 @@ import { liveRowsIn } from '../storage/stored-records.js';
 import { invokesOf } from '../supported.js';
 import { sharedCounters, sharedNumbers } from '../threads/feed.js';
 import { FAMILY_COUNTERS, type ThreadInput } from '../threads/thread-host.js';
+import { PromiseSlots } from './promise-slots.js';
 import { REAL_CLOCK, type ReaderHost, SnapshotReader } from './snapshot-reader.js';
 
 const DEFAULT_THREADS_MAX = 8;
@@ -37,6 +39,7 @@ export interface Placement {
     | 'feed'
     | 'counts'
     | 'links'
+    | 'callMarks'
     | 'mailboxes'
     | 'reportedInvokes'
     | 'crashLog'
@@ -59,6 +62,7 @@ export function place(
   }
   const loads = sharedCounters(countPlacements(system));
   const linkCells = sharedCounters(SYSTEM_CELLS.length);
+  const slots = new PromiseSlots(system.concurrency);
   const placements = new Map<Address, Placement>();
   const reported = new Map<AnyStateMachine, Int32Array>();
   const warned = new Map<string, Int32Array>();
@@ -73,7 +77,7 @@ export function place(
     const directory = spec.persist ? actorPath(resolve(dataDir as string), placed) : undefined;
     const readStored = () => (directory === undefined ? new Map() : liveRowsIn(directory, name));
     const host = readerHostOf?.(placed) ?? { ...REAL_CLOCK, readStored };
-    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary }, host);
+    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary, slots }, host);
     const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
     const sharesThread = shareThreads || partition !== undefined;
     placements.set(placed, {
@@ -90,6 +94,7 @@ export function place(
           own: sharedNumbers(OWN_CELLS.length),
           outgoingTo: sharedCounters(spec.persist ? loads.length : 0),
         },
+        callMarks: sharedNumbers(CALL_MARK_CELLS),
         mailboxes: { loads, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>
           sharedCounters(invokesOf(spec.machine).length),

@@ -6,19 +6,23 @@ import { failureError } from '../../../runtime/host/failure.js';
 import { signalOf } from '../../../runtime/support/aborted.js';
 import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
 import { checkCallOptions } from '../../../runtime/support/misspelt.js';
+import { keyWithoutPersist } from '../calls/calls.js';
 import { familyCounts, filterOf, firstMembers } from '../families/member-search.js';
 import {
   APPLICATION,
+  driverOf,
+  KEY_LENGTH_MAX,
   memberAddress,
   outgoing,
   partitionsOf,
   type SystemNames,
   senderAddress,
   serverOf,
-  withoutServer,
 } from '../messaging/addresses.js';
+import { headerBytesOf } from '../messaging/call-header.js';
 import { controlOf, encodeControl } from '../messaging/frames.js';
 import {
+  assertEvent,
   decodeMessage,
   encodeMessage,
   type MessageOptions,
@@ -36,35 +40,47 @@ import type {
   MemberRef,
   RemoteRef,
 } from '../options.js';
+import { Caller, callKeyOf, type NumberedCall } from './caller.js';
 import type { ActorInspection } from './inspection.js';
 import type { Placement } from './placement.js';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
-const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0 };
+const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0, idempotencyKey: 0 };
 const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, status: 0, limit: 0, cursor: 0 };
 const KINDS = { send: 'awaited', ask: 'event', remove: 'remove' } as const;
 
 export class References {
   /** Set when `close` is called. New calls then reject with it. */
   closed: ConclaveError | undefined;
+  readonly caller: Caller;
   readonly #endpoint: Endpoint;
+  readonly #reachesServers: () => boolean;
   readonly #names: SystemNames;
   readonly #placements: ReadonlyMap<Address, Placement>;
 
-  constructor(endpoint: Endpoint, names: SystemNames, placements: ReadonlyMap<Address, Placement>) {
+  /** See `LinkHost` for `reachesServers`. */
+  constructor(
+    endpoint: Endpoint,
+    names: SystemNames,
+    placements: ReadonlyMap<Address, Placement>,
+    reachesServers: () => boolean,
+  ) {
+    this.caller = new Caller(endpoint);
     this.#endpoint = endpoint;
+    this.#reachesServers = reachesServers;
     this.#names = names;
     this.#placements = placements;
     endpoint.onMessage = (envelope) => {
+      const control = controlOf(envelope.payload);
+      if (control?.kind === 'resend') this.caller.repeat(envelope.from);
       // Another server has messages for an actor, and asks whether it exists.
-      const probe = controlOf(envelope.payload);
-      if (probe?.name && !placements.has(probe.name)) {
-        const payload = encodeControl({ ...probe, kind: 'unknown' });
+      if (control?.name && !placements.has(control.name)) {
+        const payload = encodeControl({ ...control, kind: 'unknown' });
         endpoint.send({ to: envelope.from, kind: 'custom', payload });
       }
       const message = decodeMessage(envelope.payload);
-      if (message?.kind !== 'refused') return;
+      if (message?.kind !== 'refused' || envelope.rpc === 'reply') return;
       const { correlation } = message.event as Refusal;
       endpoint.deliver({ ...envelope, rpc: 'reply', correlation });
     };
@@ -175,14 +191,26 @@ export class References {
     options: EventOptions | undefined,
   ): Promise<AnyEventObject> {
     const wanted = checkedCall(method, options);
-    const { timeoutMs, signal } = wanted;
-    const body = encodeMessage(KINDS[method], event, wanted);
-    const { to, kind, payload } = outgoing(this.#names, { from: APPLICATION, to: name }, body);
+    const { timeoutMs, signal, isStrict, mayCreate, idempotencyKey } = wanted;
+    const driver = driverOf(this.#names, name);
+    const isNumbered = this.#placements.get(driver)?.persists ?? this.#reachesServers();
+    if (idempotencyKey !== undefined && !isNumbered) throw this.#keyRefusal(driver, name);
+    assertEvent(event);
+    const key =
+      idempotencyKey === undefined ? undefined : callKeyOf(name, idempotencyKey, { method, event });
+    const headerBytes = isNumbered ? headerBytesOf(key) : undefined;
+    const body = encodeMessage(KINDS[method], event, { isStrict, mayCreate, headerBytes });
+    const message = outgoing(this.#names, { from: APPLICATION, to: name }, body);
+    const { to, kind } = message;
+    const payload = message.payload as Uint8Array;
+    const call: NumberedCall = { driver, to, payload, key, timeoutMs, signal };
     const suffix = serverOf(to) === this.#names.server ? this.#names.server : '';
     let envelope: Envelope;
     try {
-      this.#assertReachable(suffix === '' ? to : withoutServer(to));
-      envelope = await this.#endpoint.request({ to, kind, payload, timeoutMs, signal });
+      this.#assertReachable(driver);
+      envelope = await (isNumbered
+        ? this.caller.request(call)
+        : this.#endpoint.request({ to, kind, payload, timeoutMs, signal }));
     } catch (error) {
       const { code, message, cause } = error as ConclaveError;
       // The endpoint knows only the router's kind of the message, and the name of a partition.
@@ -191,9 +219,14 @@ export class References {
         .replace(`'${to}'`, () => `'${name}'`);
       throw withReason(new ConclaveError(code, named, cause ? { cause } : {}), 'unanswered');
     }
-    const reply = checkedReply(decodeMessage(envelope.payload), name, event);
+    const reply = checkedReply(decodeMessage(envelope.payload), name, event, call);
     const from = senderAddress(envelope, routeOf(envelope.payload));
     return withSender(reply, serverOf(from) === '' ? from + suffix : from);
+  }
+
+  #keyRefusal(driver: Address, name: Address): Error {
+    if (this.#placements.has(driver)) return keyWithoutPersist(name);
+    return usage(`'${name}' cannot get an idempotencyKey until all servers are upgraded`);
   }
 
   /** The thread may know before the main thread that the supervisor has given up. */
@@ -221,18 +254,28 @@ export class References {
 function checkedCall(
   method: keyof typeof KINDS,
   options: EventOptions = {},
-): Required<CallOptions> & MessageOptions {
+): Required<CallOptions> & MessageOptions & Pick<EventOptions, 'idempotencyKey'> {
   checkCallOptions<CallOptions>(
     method,
     options,
     method === 'remove' ? CALL_OPTIONS : EVENT_OPTIONS,
   );
-  const { strict = false, create = true } = method === 'remove' ? {} : options;
+  const { strict = false, create = true, idempotencyKey } = method === 'remove' ? {} : options;
   if (typeof strict !== 'boolean' || typeof create !== 'boolean') {
     throw usage(`'strict' and 'create' of ${method} must be true or false`);
   }
+  if (idempotencyKey !== undefined && !isKey(idempotencyKey)) {
+    throw usage(`idempotencyKey must be a Unicode string of 1 to ${KEY_LENGTH_MAX} characters`);
+  }
   const timeoutMs = timeoutOf(method, options);
-  return { timeoutMs, signal: signalOf(options), isStrict: strict, mayCreate: create };
+  const signal = signalOf(options);
+  return { timeoutMs, signal, isStrict: strict, mayCreate: create, idempotencyKey };
+}
+
+function isKey(key: unknown): boolean {
+  return (
+    typeof key === 'string' && key !== '' && key.length <= KEY_LENGTH_MAX && key.isWellFormed()
+  );
 }
 
 export function timeoutOf(
@@ -249,6 +292,7 @@ function checkedReply(
   reply: SystemMessage | undefined,
   name: Address,
   { type }: AnyEventObject,
+  { isRepeated }: NumberedCall,
 ): AnyEventObject {
   if (reply === undefined) {
     const error = new ConclaveError('APP', `the reply of '${name}' is not an event`);
@@ -256,7 +300,11 @@ function checkedReply(
   }
   if (reply.kind === 'refused') {
     const refusal = reply.event as Refusal;
-    throw withReason(failureError(refusal.error), refusal.reason ?? reasonOf(refusal));
+    const error = failureError(refusal.error);
+    if (refusal.error.code === 'USAGE') throw error;
+    // A full mailbox may have dropped one copy of the call, and taken another.
+    const isUnsure = isRepeated && refusal.reason === 'full';
+    throw withReason(error, isUnsure ? 'unanswered' : (refusal.reason ?? reasonOf(refusal)));
   }
   if (reply.kind !== 'finished') return reply.event;
   const error = new ConclaveError('FINISHED', `'${type}' reached '${name}' in its final state`);

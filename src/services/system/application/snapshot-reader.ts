@@ -36,6 +36,7 @@ import {
   sharedCounters,
 } from '../threads/feed.js';
 import { type ActorInspection, inspectionOf } from './inspection.js';
+import type { PromiseSlots } from './promise-slots.js';
 
 /** Gets a snapshot, undefined for a key without a member, or the reason why there is neither. */
 type Offer = (snapshot: AnyMachineSnapshot | undefined | Error) => void;
@@ -66,6 +67,7 @@ interface Exit {
 
 type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit']: SystemOptions[Name] } & {
   readonly onSummary?: ((summary: FeedSummary) => void) | undefined;
+  readonly slots: PromiseSlots;
 };
 
 /** The disk and the clock, which `testSystem` replaces. */
@@ -117,11 +119,17 @@ export class SnapshotReader {
     this.#exit = undefined;
     this.endReason = undefined;
     this.drained = new Promise((resolve) => port.once('close', resolve));
+    const slots = this.#listeners.slots.connect((ticket) => {
+      if (this.#port === port) this.#request({ type: 'grant', ticket });
+    });
+    port.once('close', slots.close);
     let backlog: Int32Array;
     port.on('message', (report: Report) => {
       if (report.type === 'opened') backlog = report.backlog;
       if (Atomics.sub(backlog, 0, 1) === BACKLOG_MAX) Atomics.notify(backlog, 0);
-      this.#receive(report);
+      if (report.type === 'acquire') slots.acquire(report.ticket, report.name, report.sinceMs);
+      else if (report.type === 'release') slots.release(report.ticket);
+      else this.#receive(report);
     });
     const isSampled = this.#listeners.onSummary !== undefined;
     const watched = this.#listeners.onSnapshot && !isSampled ? 'all' : [...this.#watchers.keys()];
@@ -355,7 +363,7 @@ export class SnapshotReader {
     Atomics.add(this.counters.requested, 0, 1);
   }
 
-  #receive(report: Report): void {
+  #receive(report: Exclude<Report, { ticket: number }>): void {
     const { onEmit, onSnapshot } = this.#listeners;
     if (report.type === 'opened') return;
     if (report.type === 'summary') this.#listeners.onSummary?.(report);

@@ -197,7 +197,11 @@ function withInvokes(
   { inputs = {}, ended = [] }: MigrateResult,
 ): Migrated | Misfit {
   const invokes: Invoke[] = [];
-  for (const declared of activeStatesOf(snapshot).flatMap((it) => it.invoke)) {
+  const declarations = activeStatesOf(snapshot).flatMap((it) => it.invoke);
+  const replaced = record.invokes.filter(({ id }) => {
+    return !declarations.some((it) => it.id === id && work.hasInvoke(it));
+  });
+  for (const declared of declarations) {
     const { id } = declared;
     const input = Object.hasOwn(inputs, id) ? inputs[id] : undefined;
     if (work.hasInvoke(declared)) {
@@ -208,7 +212,8 @@ function withInvokes(
     // If a new invoke has the id of a stored outcome, `ended` may stand for that outcome alone.
     const replacesOutcome = record.invokes.some((it) => it.id === id && it.outcome);
     if (input !== undefined && (replacesOutcome || !ended.includes(id))) {
-      invokes.push({ id, src: String(declared.src), input });
+      const restarted = { id, src: String(declared.src), input };
+      invokes.push({ ...restarted, ...takeKey(replaced, restarted) });
     } else if (!ended.includes(id)) {
       const problem = `migrate does not say whether the new invoke '${id}' should start`;
       const start = `inputs: { '${id}': INPUT } to start it (null for no input)`;
@@ -216,4 +221,21 @@ function withInvokes(
     }
   }
   return { snapshot, invokes };
+}
+
+/**
+ * A restarted invoke may be the same payment as a `replaced` one, so it takes the key of the one
+ * with its logic. Of several, it prefers the one with its input or its id. The name of inline logic
+ * changes with its state, so all inline logic counts as the same.
+ */
+function takeKey(replaced: Invoke[], { id, src, input }: Invoke): Pick<Invoke, 'key'> {
+  const isInline = (name: string): boolean => name.startsWith('xstate.invoke.');
+  const candidates = replaced.filter((it) => it.src === src || (isInline(it.src) && isInline(src)));
+  const pending =
+    candidates.find((it) => it.input === input && Object(input) === input) ??
+    candidates.find((it) => it.id === id) ??
+    candidates[0];
+  if (pending?.key === undefined) return {};
+  replaced.splice(replaced.indexOf(pending), 1);
+  return { key: pending.key };
 }

@@ -5,6 +5,7 @@
  *     order#A-17            the member of a family; the key is escaped
  *     bank@b, order#7@b     the same on the server b
  *     application@b#17      the reply to one call; without a server, application#17
+ *     order#7##TAG@b        the reply to an `ask` with a key, which its receiver stores
  */
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import { usage } from '../../../runtime/support/errors.js';
@@ -20,6 +21,8 @@ export const KEY_LENGTH_MAX = 512;
  * This number and `hashOf` are part of the stored format, and all servers must agree on them.
  */
 export const PARTITIONS = 4;
+
+const KEY_MARK = '##';
 
 /** These have a meaning in an address, or would not survive UTF-8. */
 const ESCAPED = /[%@#\p{Cc}\p{Cs}\ufeff]/gu;
@@ -96,10 +99,25 @@ export function memberOf(address: Address): { family: string; key: string } | un
   return { family: address.slice(0, at), key };
 }
 
-/** Whether the address is a `replyAddress`. */
+/** Whether the address is a `replyAddress` or a `keyAddress`. */
 export function isReplyAddress(address: Address): boolean {
   const at = address.indexOf('#');
-  return at >= 0 && (address.lastIndexOf('@', at) >= 0 || address.startsWith(`${APPLICATION}#`));
+  if (at < 0) return false;
+  if (address.lastIndexOf('@', at) >= 0 || address.startsWith(`${APPLICATION}#`)) return true;
+  return address.includes(KEY_MARK, at);
+}
+
+/** `receiver` is the actor or the member that has the key. `server` is empty or `@shop`. */
+export function keyAddress(receiver: Address, tag: string, server: string): Address {
+  return receiver + KEY_MARK + tag + server;
+}
+
+/** Returns undefined if the address is not a `keyAddress`. The receiver keeps its server. */
+export function splitKeyAddress(address: Address): { receiver: Address; tag: string } | undefined {
+  const at = address.lastIndexOf(KEY_MARK);
+  if (at < 0) return undefined;
+  const tag = withoutServer(address.slice(at + KEY_MARK.length));
+  return { receiver: address.slice(0, at) + serverOf(address), tag };
 }
 
 /**
@@ -126,6 +144,11 @@ export function outgoing(names: SystemNames, { from, to }: Route, body: Uint8Arr
   const isFromMember = from.includes('#');
   if (!isFromMember && names.actors.has(to)) return { to, kind: 'custom', payload: body };
   if (isReplyAddress(to)) {
+    const { receiver } = splitKeyAddress(to) ?? {};
+    if (receiver !== undefined) {
+      const payload = withRoute(body, { from, to: withoutServer(to) });
+      return { to: driverOf(names, receiver), kind: 'custom', payload };
+    }
     const at = to.lastIndexOf('#');
     const payload = isFromMember ? withRoute(body, { from, to: '' }) : body;
     const correlation = Number(to.slice(at + 1));
@@ -142,6 +165,13 @@ export function outgoing(names: SystemNames, { from, to }: Route, body: Uint8Arr
   };
 }
 
+/** Returns the router's name of an actor or a member's partition, without this server's name. */
+export function driverOf(names: SystemNames, address: Address): Address {
+  const member = memberOf(address);
+  const name = member ? names.partitionOf(member.family, member.key) : withoutServer(address);
+  return serverOf(address) === names.server ? name : name + serverOf(address);
+}
+
 /** Returns the sender of a message as the receiving machine names it. */
 export function senderAddress(envelope: Pick<Envelope, 'from'>, route: Route | undefined): Address {
   return route === undefined ? envelope.from : route.from + serverOf(envelope.from);
@@ -156,5 +186,6 @@ export function mayBeReliable(
   const isReliable = (it: Address): boolean =>
     reliable.has(memberOf(it)?.family ?? withoutServer(it));
   const isRemote = serverOf(to) !== '' && serverOf(to) !== server;
-  return isReliable(from) && !isReplyAddress(to) && (isRemote || isReliable(to));
+  const { receiver = to } = splitKeyAddress(to) ?? {};
+  return isReliable(from) && !isReplyAddress(receiver) && (isRemote || isReliable(receiver));
 }

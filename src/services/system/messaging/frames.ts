@@ -60,6 +60,10 @@ const CONTROL_KINDS = [
   'probe',
   /** The server's module has no actor or partition `name`. */
   'unknown',
+  /** An application has pending calls, and asks whether their receiver has restarted. */
+  'callProbe',
+  /** The application must send its pending calls again; see `calls/calls.ts`. */
+  'resend',
 ] as const;
 
 export interface Control {
@@ -71,6 +75,10 @@ export interface Control {
 
 export function isFrame(payload: Uint8Array): boolean {
   return payload[0] === PACKET_FRAME || payload[0] === CONTROL_FRAME;
+}
+
+export function isCallProbe(payload: Uint8Array): boolean {
+  return payload[0] === CONTROL_FRAME && CONTROL_KINDS[payload[1] as number] === 'callProbe';
 }
 
 export function encodePacket(

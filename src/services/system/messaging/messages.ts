@@ -6,6 +6,8 @@
  * The label is the start of the event's type. It comes first because the live view sees only the
  * first bytes of a payload. The event is in the format of `runtime/structured/`.
  *
+ * A call may have a header after its label, as a byte for the length and a `call-header.ts`.
+ *
  * The router knows neither the members of a family, nor by which name an actor was addressed. Such
  * a message has a `Route` at its end:
  *
@@ -44,7 +46,8 @@ const KINDS = [
 /** The options of a call are the high bits of its kind. */
 const STRICT = 0x40;
 const NO_CREATION = 0x80;
-const KIND_MASK = 0x3f;
+const HAS_HEADER = 0x20;
+const KIND_MASK = 0x1f;
 
 /** A message on a reliable link must fit into a record of the log, even as a dead letter. */
 export const STORED_MESSAGE_BYTES_MAX = 15 * 1024 * 1024;
@@ -145,7 +148,7 @@ export function plainEvent(event: AnyEventObject): AnyEventObject {
 export function encodeMessage(
   kind: SystemMessage['kind'],
   event: AnyEventObject,
-  options?: MessageOptions,
+  options?: MessageOptions & { readonly headerBytes?: number | undefined },
 ): Uint8Array {
   assertEvent(event);
   let flatBytes: number | undefined;
@@ -157,13 +160,18 @@ export function encodeMessage(
     throw usage(`cannot send the event '${event.type}': ${messageOf(error)}; send plain data`);
   }
   const written = writeLabel(event.type);
-  const start = HEADER_BYTES + written;
+  const headerBytes = options?.headerBytes;
+  const start = HEADER_BYTES + written + (headerBytes === undefined ? 0 : 1 + headerBytes);
   const payload = new Uint8Array(start + (flatBytes ?? body.length));
   payload[0] = MARK;
   payload[1] = KINDS.indexOf(kind);
   if (options)
     payload[1] |= (options.isStrict ? STRICT : 0) | (options.mayCreate ? 0 : NO_CREATION);
   payload[2] = written;
+  if (headerBytes !== undefined) {
+    payload[1] |= HAS_HEADER;
+    payload[HEADER_BYTES + written] = headerBytes;
+  }
   for (let at = 0; at < written; at++) payload[HEADER_BYTES + at] = label[at] as number;
   if (flatBytes === undefined) payload.set(body, start);
   else for (let at = 0; at < flatBytes; at++) payload[start + at] = body[at] as number;
@@ -176,7 +184,7 @@ export function decodeMessage(payload: Uint8Array): SystemMessage | undefined {
   if (kind === undefined) return undefined;
   try {
     const event = decodeStructured(
-      payload.subarray(labelEnd(payload), eventEnd(payload)),
+      payload.subarray(eventStart(payload), eventEnd(payload)),
     ) as AnyEventObject;
     if (typeof event.type !== 'string') return undefined;
     const bits = payload[1] as number;
@@ -187,7 +195,11 @@ export function decodeMessage(payload: Uint8Array): SystemMessage | undefined {
 }
 
 /** Returns the message that makes a call reject with the error. */
-export function refusalOf(call: Envelope, error: Failure, reason?: RejectionReason): Outgoing {
+export function refusalOf(
+  call: Pick<Envelope, 'from' | 'correlation'>,
+  error: Failure,
+  reason?: RejectionReason,
+): Outgoing {
   const refusal: Refusal = { type: 'refused', correlation: call.correlation, error, reason };
   return { to: call.from, kind: 'custom', payload: encodeMessage('refused', refusal) };
 }
@@ -195,6 +207,11 @@ export function refusalOf(call: Envelope, error: Failure, reason?: RejectionReas
 /** Needs only the first 64 bytes. Returns undefined if the payload is in another format. */
 export function labelOf(payload: Uint8Array): string | undefined {
   return kindOf(payload) && decoder.decode(payload.subarray(HEADER_BYTES, labelEnd(payload)));
+}
+
+/** Returns the position of a call's header, or undefined if the message has none. */
+export function headerAt(payload: Uint8Array): number | undefined {
+  return (payload[1] as number) & HAS_HEADER ? labelEnd(payload) + 1 : undefined;
 }
 
 /** Adds a route to a result of `encodeMessage`. */
@@ -235,6 +252,11 @@ function kindOf(payload: Uint8Array): SystemMessage['kind'] | undefined {
 
 function labelEnd(payload: Uint8Array): number {
   return HEADER_BYTES + (payload[2] ?? 0);
+}
+
+function eventStart(payload: Uint8Array): number {
+  const end = labelEnd(payload);
+  return (payload[1] as number) & HAS_HEADER ? end + 1 + (payload[end] ?? 0) : end;
 }
 
 function eventEnd(payload: Uint8Array): number {

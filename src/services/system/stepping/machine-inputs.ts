@@ -30,6 +30,7 @@ export function* restartInputs(
   if (!keepsDeadlines(spec)) return;
   const nowMs = host.unixMs();
   const overdue = [...stepper.timers]
+    .filter(([, { attempt }]) => attempt !== 'timeout')
     .map(([name, { dueMs = Infinity }]) => ({ name, dueMs }))
     .filter(({ dueMs }) => dueMs <= nowMs)
     .sort((a, b) => a.dueMs - b.dueMs);

@@ -8,6 +8,11 @@
 import type { AnyEventObject, AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import {
+  attemptTimeout,
+  type RetryPolicy,
+  retryDelayMs,
+} from '../../../runtime/support/retry-policy.js';
 import type { Action, Actor, Inspection } from '../../../runtime/xstate/internals.js';
 import type { SystemActor } from '../define.js';
 import { mayBeReliable, type SystemNames } from '../messaging/addresses.js';
@@ -19,6 +24,7 @@ import {
 } from '../messaging/messages.js';
 import { nameOfPeer, type Peer, peer, withSender } from '../messaging/peers.js';
 import { receiverOf } from '../messaging/receivers.js';
+import { policyOf } from '../promise-options.js';
 import { listOfFields } from '../storage/initial-fields.js';
 import {
   type ActorState,
@@ -45,6 +51,14 @@ import { copiedData, visitObjects } from './plain-data.js';
 const MICROSTEPS_MAX = 100_000;
 /** About 35 years. A longer delay, such as `Infinity`, is cut to this. */
 export const DELAY_MICROS_MAX = 2 ** 50;
+
+/** One key for a whole machine would stand for all of its payments. */
+const NO_KEY = {
+  get(): never {
+    const remedy = 'call it inside the promise, as in fromPromise(({ self }) => …)';
+    throw usage(`idempotencyKeyOf() needs the 'self' of an invoke, not of its machine; ${remedy}`);
+  },
+};
 
 export type Effect =
   | {
@@ -73,6 +87,13 @@ export type Effect =
 
 export type Step = readonly [snapshot: AnyMachineSnapshot, effects: Effect[]];
 
+export interface InvokeSlots {
+  /** Returns the name under which the invoke is limited, if it is. */
+  limitOf(invoke: Invoke): string | undefined;
+  /** Returns a function that gives up the slot, or the wait for it. */
+  acquire(name: string, sinceMs: number, onGrant: () => void): () => void;
+}
+
 export interface StepperHost {
   readonly names: SystemNames;
   /** Performs XState's `log` action. */
@@ -81,6 +102,12 @@ export interface StepperHost {
   unixMs(): number;
   /** Receives the rejection of an action's promise. Without this, the rejection is unhandled. */
   reportRejection?(name: Address, action: string, error: unknown): void;
+  /** Reports an exception that does not end the router's actor. */
+  reportException?(name: Address, message: string, error: unknown): void;
+  /** Returns the idempotency key of a new invoke. Without this, invokes have no keys. */
+  newInvokeKey?(name: Address): string;
+  /** Applies `concurrency`. A simulation has no limits, because its promises take no capacity. */
+  readonly slots?: InvokeSlots;
   /** Receives each microstep, even if no transition takes its event. */
   onMicrostep?(event: AnyEventObject, transitions: readonly AnyTransitionDefinition[]): void;
 }
@@ -185,7 +212,8 @@ export class MachineStepper {
     return this.#run(() => {
       this.snapshot = snapshot;
       this.reviveSelf(snapshot.context);
-      for (const timer of timers) this.#setTimer({ ...timer });
+      // An interrupted attempt does not count, and its repetition gets the whole timeout.
+      for (const timer of timers) if (timer.attempt !== 'timeout') this.#setTimer({ ...timer });
       // An invoke that has ended stays a child until its state is left, and ignores its events.
       for (const { id } of snapshot._nodes.flatMap((state) => state.invoke)) {
         snapshot.children[id] = this.#standIn({ id, send: () => {} });
@@ -200,15 +228,17 @@ export class MachineStepper {
 
   step(event: AnyEventObject): Step {
     return this.#run(() => {
+      if (this.#options.spec.retries !== undefined && this.#retries(event)) return;
       if (event.type !== RESTORED) this.#transition(event);
       else withoutWildcards(this.snapshot, event, () => this.#transition(event));
     });
   }
 
-  /** Performs a delayed `sendTo` whose timer has fired. The machine takes no step. */
-  sendDelayed({ event, to, invoke }: Timer): Step {
+  /** Performs a delayed `sendTo`, or starts the next attempt. The machine takes no step. */
+  sendDelayed({ event, to, invoke, attempt }: Timer): Step {
     return this.#run(() => {
-      if (invoke !== undefined) this.#sendToInvoke(invoke, { event });
+      if (attempt === 'next') this.#startAttempt(this.invokeWithId(invoke) as Invoke);
+      else if (invoke !== undefined) this.#sendToInvoke(invoke, { event });
       else this.#send(to as Address, event);
     });
   }
@@ -274,10 +304,29 @@ export class MachineStepper {
     return this.#invokes.has(invoke);
   }
 
-  /** Removes an invoke that has settled. Returns false if the machine has already stopped it. */
-  takeInvoke(invoke: Invoke): boolean {
+  invokeWithId(id: unknown): Invoke | undefined {
+    for (const invoke of this.#invokes.keys()) if (invoke.id === id) return invoke;
+    return undefined;
+  }
+
+  /** Returns the name of the timer that starts or ends an attempt of the invoke. */
+  attemptTimerOf({ id }: Invoke, kind: NonNullable<Timer['attempt']>): string | undefined {
+    for (const [name, it] of this.#timers) if (it.invoke === id && it.attempt === kind) return name;
+    return undefined;
+  }
+
+  /** Removes an invoke that has settled. With `retries`, the step for its outcome does that. */
+  takeInvoke(invoke: Invoke): void {
+    if (this.snapshot.status === 'active' && policyOf(this.#options.spec, invoke)) return;
     this.#unshare();
-    return this.#invokes.delete(invoke);
+    this.#invokes.delete(invoke);
+  }
+
+  /** The error of an attempt whose `timeout` timer has fired. */
+  timeoutOf({ invoke }: Timer): Error {
+    return attemptTimeout(
+      policyOf(this.#options.spec, this.invokeWithId(invoke) as Invoke) as RetryPolicy,
+    );
   }
 
   get #where(): string {
@@ -502,13 +551,57 @@ export class MachineStepper {
 
   #invoke(invoke: Invoke, child: Pick<Actor, 'send'>): void {
     this.#unshare();
+    const { name, host } = this.#options;
+    if (host.newInvokeKey !== undefined) invoke.key ??= host.newInvokeKey(name);
+    if (host.slots?.limitOf(invoke) !== undefined) invoke.sinceMs ??= host.unixMs();
     this.#invokes.set(invoke, this.#standIn(child));
-    this.#effects?.push({ type: 'invoke', invoke });
+    const isWaiting = invoke.attempt !== undefined && this.attemptTimerOf(invoke, 'next');
+    if (!isWaiting) this.#startAttempt(invoke);
     // A machine can reach the child through `snapshot.children`.
     child.send = (event) => {
       if (this.#effects === undefined) this.#options.sendLate(event, invoke);
       else this.#sendToInvoke(invoke.id, { event, to: child });
     };
+  }
+
+  #startAttempt(invoke: Invoke): void {
+    const { timeoutMs } = policyOf(this.#options.spec, invoke) ?? {};
+    if (timeoutMs !== undefined) this.#setAttemptTimer(invoke, 'timeout', timeoutMs);
+    this.#effects?.push({ type: 'invoke', invoke });
+  }
+
+  #setAttemptTimer({ id }: Invoke, attempt: 'next' | 'timeout', delayMs: number): void {
+    const event = { type: `conclave.${attempt === 'next' ? 'retry' : 'timeout'}.${id}` };
+    const delayMicros = delayMicrosOf(event.type, delayMs);
+    const fixed = { id: undefined, to: undefined, isCancellable: false };
+    this.#setTimer({ event, delayMicros, ...fixed, invoke: id, attempt });
+  }
+
+  /**
+   * Ends the attempt whose outcome the event is, if its promise has `retries`. Returns true if
+   * another attempt follows, so that the machine must not get the event.
+   */
+  #retries({ type, actorId, error }: AnyEventObject): boolean {
+    const { name, spec, host } = this.#options;
+    const invoke = type.startsWith('xstate.') ? this.invokeWithId(actorId) : undefined;
+    const policy = invoke && policyOf(spec, invoke);
+    if (invoke === undefined || policy === undefined) return false;
+    const child = this.#invokes.get(invoke);
+    const hasTimedOut = policy.timeoutMs !== undefined && !this.attemptTimerOf(invoke, 'timeout');
+    this.#unshare();
+    this.#invokes.delete(invoke);
+    if (hasTimedOut) this.#effects?.push({ type: 'stopInvoke', invoke });
+    this.#cancelTimers((it) => it.invoke === invoke.id && it.attempt !== undefined);
+    if (!type.startsWith('xstate.error.')) return false;
+    const { attempt = 1, outcome: _, ...kept } = invoke;
+    const delayMs = retryDelayMs(policy, { attempt, error }, (problem, cause) => {
+      host.reportException?.(name, problem, cause);
+    });
+    if (delayMs === undefined) return false;
+    const next = { ...kept, attempt: attempt + 1 };
+    this.#invokes.set(next, child);
+    this.#setAttemptTimer(next, 'next', delayMs);
+    return true;
   }
 
   /** A child in the snapshot never runs, so it refuses whatever only the running child knows. */
@@ -583,6 +676,7 @@ export class MachineStepper {
       stop: external,
     };
     for (const [key, value] of Object.entries(members)) Object.defineProperty(self, key, { value });
+    Object.defineProperty(self, 'idempotencyKey', NO_KEY);
     return {
       self,
       system,

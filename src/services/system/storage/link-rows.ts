@@ -1,6 +1,7 @@
 /**
- * The rows in which an actor or a partition stores its links. A key is `KIND NUMBER NAME`, with the
- * kind as one character. `NAME` is the router's name of the other end, unless stated otherwise.
+ * The rows in which an actor or a partition stores its links and calls. A key is
+ * `KIND NUMBER NAME`, with the kind as one character. `NAME` is the router's name of the other end,
+ * unless stated otherwise.
  */
 import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
@@ -23,6 +24,10 @@ export const ROW = {
   letter: '!',
   /** The attempt of `poison-guard.ts`. The name is that of a sender, or a member's address. */
   attempt: '~',
+  /** The numbers of calls and their replies; see `calls/call-log.ts`. It has no name. */
+  calls: 'c',
+  /** A key of `calls/idempotency-keys.ts`, whose token is the name. */
+  key: 'k',
 } as const;
 
 type RowKind = (typeof ROW)[keyof typeof ROW];
@@ -67,7 +72,7 @@ export function rowsOf(kind: RowKind, rows: Iterable<Row>): LinkRow[] {
 
 /** Whether a key has the form of `rowKey`. */
 export function isRowOfLinks(key: RowKey): boolean {
-  return /^ [>=<?!~]\d+ /.test(key);
+  return /^ [>=<?!~ck]\d+ /.test(key);
 }
 
 /** Whether the row has messages, whose loss the user would notice. */

@@ -49,6 +49,8 @@ export interface Timer {
   readonly invoke?: string;
   /** The Unix time at which the timer fires. Without it, the timer starts with its actor. */
   dueMs?: number;
+  /** For `retries`: the timer starts the next attempt of `invoke`, or ends its present one. */
+  readonly attempt?: 'next' | 'timeout';
 }
 
 /** How an invoke has ended. */
@@ -65,6 +67,12 @@ export interface Invoke {
   input: unknown;
   /** Set if the promise has settled, and must not run again. From cluster version 7. */
   outcome?: StoredOutcome;
+  /** See `idempotencyKeyOf`. A record from before cluster version 7 gets it at its next start. */
+  key?: string;
+  /** The number of the present or the next attempt. Undefined for the first. */
+  readonly attempt?: number;
+  /** Only under a `concurrency` limit: the Unix time at which the machine entered its state. */
+  sinceMs?: number;
 }
 
 /** The code that has created a state, or has last migrated it. */

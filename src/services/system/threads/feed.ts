@@ -36,6 +36,8 @@ export type FeedRequest =
       readonly action: 'retry' | 'discard';
       readonly number: number;
     }
+  /** See `promise-slots.ts`. */
+  | { readonly type: 'grant'; readonly ticket: number }
   /** Another named actor or partition has restarted. */
   | { readonly type: 'restarted'; readonly name: Address }
   | { readonly type: 'backup'; readonly id: number; readonly step: BackupStep };
@@ -59,6 +61,13 @@ export type Report =
   | ({ readonly type: 'summary' } & FeedSummary)
   /** The first report. Its shared counter has the number of reports that are not yet received. */
   | { readonly type: 'opened'; readonly backlog: Int32Array }
+  | {
+      readonly type: 'acquire';
+      readonly ticket: number;
+      readonly name: string;
+      readonly sinceMs: number;
+    }
+  | { readonly type: 'release'; readonly ticket: number }
   | { readonly type: 'emitted'; readonly name: Address; readonly payload: Uint8Array }
   /** `number` is the value of `FeedCounters.published`. */
   | {

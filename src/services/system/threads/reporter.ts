@@ -50,6 +50,9 @@ export class Reporter {
   #unreported: Change | undefined;
   #timer: NodeJS.Timeout | undefined;
   #requested = 0;
+  /** The listener of each slot that was requested, and not released. */
+  readonly #tickets = new Map<number, () => void>();
+  #ticketCount = 0;
   #state: PublishedState | Error | undefined;
 
   constructor(thread: ThreadContext, counters: FeedCounters) {
@@ -77,6 +80,16 @@ export class Reporter {
     if (!this.#isSampled) return;
     this.#endInterval();
     if (isLast) this.post({ type: 'summary', omitted: 0, members: this.queries.count?.() });
+  }
+
+  /** See `InvokeSlots.acquire`. */
+  acquireSlot(name: string, sinceMs: number, onGrant: () => void): () => void {
+    const ticket = ++this.#ticketCount;
+    this.#tickets.set(ticket, onGrant);
+    this.post({ type: 'acquire', ticket, name, sinceMs });
+    return () => {
+      if (this.#tickets.delete(ticket)) this.post({ type: 'release', ticket });
+    };
   }
 
   post(report: Report): void {
@@ -156,6 +169,7 @@ export class Reporter {
         this.post({ type: 'repair', id: request.id, error: error && describeFailure(error) });
       });
     } else if (request.type === 'restarted') this.actor?.onRestart(request.name);
+    else if (request.type === 'grant') this.#tickets.get(request.ticket)?.();
     else if (this.#watched !== 'all' && 'name' in request) {
       if (request.type === 'watch') this.#watched.add(request.name);
       else this.#watched.delete(request.name);

@@ -1,5 +1,6 @@
 /** The `MachineHost` of a worker thread. */
 
+import { randomUUID } from 'node:crypto';
 import { RELIABLE_LINKS_VERSION } from '../../../../actors/cluster-version.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { MailboxWatcher, PortContext, ThreadContext } from '../../../runtime/host/binding.js';
@@ -14,6 +15,8 @@ import { ACTOR_COUNTERS, type MachineHost, type PartitionHost } from '../host.js
 import type { LinkHost, LinkMemory, LocalDriver } from '../links/link-host.js';
 import type { SystemNames } from '../messaging/addresses.js';
 import { refusalOf } from '../messaging/messages.js';
+import { type Concurrency, nameIn } from '../promise-options.js';
+import type { InvokeSlots } from '../stepping/stepper.js';
 import { indexOfInvoke } from '../supported.js';
 import type { FeedCounters } from './feed.js';
 import type { MailboxLoads } from './mailbox-loads.js';
@@ -44,6 +47,8 @@ export interface ThreadInput {
   /** See `ACTOR_COUNTERS`. */
   readonly counts: Float64Array;
   readonly links: LinkMemory;
+  /** See `call-marks.ts`. */
+  readonly callMarks: Float64Array;
   /** For each invoke of the machine, 1 once any thread has reported that it dropped an event. */
   readonly reportedInvokes: Int32Array;
   /** See `ThreadOptions.crashLog`. */
@@ -87,10 +92,11 @@ export const FAMILY_COUNTERS = {
   partitions: 3,
 } as const;
 
-/** What the actors of a thread share. `testSystem` has only the first two. */
+/** What the actors of a thread share. `testSystem` has no loads or rejections. */
 interface ThreadParts {
   readonly names: SystemNames;
   readonly drivers: ReadonlyMap<Address, LocalDriver>;
+  readonly concurrency: Concurrency | undefined;
   readonly loads?: MailboxLoads;
   readonly rejections?: UnhandledRejections;
 }
@@ -98,7 +104,7 @@ interface ThreadParts {
 /** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
 export function threadHost(
   spec: SystemActor,
-  { names, drivers, loads, rejections }: ThreadParts,
+  { names, drivers, concurrency, loads, rejections }: ThreadParts,
   input: HostInput,
   context: PortContext,
 ): MachineHost & PartitionHost {
@@ -131,6 +137,9 @@ export function threadHost(
     },
     names,
     links: linkHostOf(drivers, input, context),
+    callMarks: input.callMarks,
+    newInvokeKey: () => randomUUID(),
+    ...(concurrency && { slots: slotsOf(spec, concurrency, reporter) }),
     supervisor: new Supervisor(supervision, input.crashLog),
     newSupervisor: () => new Supervisor(supervision),
     countsEveryException: supervision !== undefined,
@@ -173,6 +182,13 @@ export function threadHost(
       return at < reportedInvokes.length && Atomics.exchange(reportedInvokes, at, 1) === 0;
     },
     reportDrop: (message) => report('warn', OVERFLOW_EVENT, message, { count: 1 }),
+  };
+}
+
+function slotsOf({ machine }: SystemActor, limits: Concurrency, reporter: Reporter): InvokeSlots {
+  return {
+    limitOf: (invoke) => nameIn(limits, machine, invoke),
+    acquire: (...request) => reporter.acquireSlot(...request),
   };
 }
 

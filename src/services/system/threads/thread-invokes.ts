@@ -6,6 +6,7 @@ import {
   createEmptyActor,
 } from 'xstate';
 import { type Actor, catalogOf, newActor } from '../../../runtime/xstate/internals.js';
+import type { KeyedActor } from '../../../runtime/xstate/invoke-key.js';
 import type { InvokeListener, RunningInvoke } from '../host.js';
 import type { Invoke } from '../storage/records.js';
 import { hasOnSnapshot, isPromise, unsupported } from '../supported.js';
@@ -51,6 +52,7 @@ export function startInvoke(
   const parent = { system, _send: receive, send: receive, ...refused } as unknown as Actor;
   const syncSnapshot = hasOnSnapshot(machine, invoke);
   const child = newActor(logic, { id, input, parent, syncSnapshot });
+  (child as KeyedActor).idempotencyKey = invoke.key;
   child.start();
   return { isPromise: isPromise(logic), send: (event) => isStopped || child.send(event), stop };
 }

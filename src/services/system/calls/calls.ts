@@ -1,0 +1,252 @@
+/**
+ * A driver's end of the application's calls. For a persistent driver, a call takes effect once:
+ *
+ * - The caller numbers its calls, and repeats the pending ones after the driver's restart. The
+ *   numbers and the replies are stored with the steps (`call-log.ts`).
+ * - A caller that has lost its own process repeats a call with the same idempotency key. The sender
+ *   of such an `ask` is a _key address_, so that its reply passes through here, and is stored.
+ */
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
+import { describeFailure } from '../../../runtime/host/failure.js';
+import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
+import { keyAddress, outgoing, type SystemNames } from '../messaging/addresses.js';
+import {
+  type CallHeader,
+  type CallKey,
+  type CallNumbers,
+  readCallHeader,
+} from '../messaging/call-header.js';
+import type { Delivery } from '../messaging/delivery.js';
+import { encodeControl } from '../messaging/frames.js';
+import {
+  encodeMessage,
+  type Rejection,
+  refusalOf,
+  STORED_MESSAGE_BYTES_MAX,
+  withRoute,
+} from '../messaging/messages.js';
+import type { Outbox } from '../outbox.js';
+import type { Row, RowKey } from '../storage/rows.js';
+import { CALLS_ROW, CallLog } from './call-log.js';
+import { fatalCallsIn, markCall } from './call-marks.js';
+import { IdempotencyKeys, KEYS_BYTES_MAX, type UsedKey } from './idempotency-keys.js';
+
+const ANSWERS = {
+  handled: encodeMessage('handled', { type: 'handled' }),
+  finished: encodeMessage('finished', { type: 'finished' }),
+};
+const RESEND = encodeControl({ kind: 'resend', position: 0, received: 0 });
+/** Stands for a reply that is too large to be stored. */
+const LOST_REPLY = Uint8Array.of(0);
+
+export interface CallDriver {
+  readonly names: SystemNames;
+  readonly outbox: Outbox;
+  readonly spec: { readonly persist?: boolean; readonly idempotencyKeyTtlMs?: number };
+  /** See `call-marks.ts`. A user's simulation has none, and its calls have no numbers. */
+  readonly marks: Float64Array | undefined;
+  /** Whether this incarnation follows another one in the same process. */
+  readonly isRestart: boolean;
+  setRow(key: RowKey, value: Uint8Array | undefined): void;
+  unixMs(): number;
+  /** Sends at once, without waiting for the disk. */
+  send(message: Outgoing): void;
+  deliver(delivery: Delivery): Rejection | undefined;
+  /** Returns an error while the system takes no calls. */
+  backlogError(): Error | undefined;
+}
+
+/** A call that has arrived. */
+interface Call {
+  readonly envelope: Pick<Envelope, 'from' | 'correlation'>;
+  readonly delivery: Delivery;
+}
+
+/** A call with a key, which waits for the reply to the first `ask` with that key. */
+interface Waiter extends CallNumbers {
+  readonly from: Address;
+  readonly address: Address;
+}
+
+export class Calls {
+  readonly #driver: CallDriver;
+  /** Undefined if the driver stores no calls. */
+  readonly #log: CallLog | undefined;
+  readonly #keys: IdempotencyKeys;
+  readonly #fatalCalls: ReadonlySet<number>;
+  /** The floor at which each caller was last asked to repeat its calls. */
+  readonly #askedAt = new Map<Address, number>();
+  /** By the tag of their key address. A waiter gets its reply even if the key has expired. */
+  readonly #waiters = new Map<string, Waiter[]>();
+  #sweepAtSize = 1024;
+  /** The key of the running step, which may reply at once. */
+  #draft: UsedKey | undefined;
+
+  /** `rows` are those of the driver's log. */
+  constructor(driver: CallDriver, rows: readonly Row[]) {
+    const { spec, marks } = driver;
+    this.#driver = driver;
+    this.#log = spec.persist && marks ? new CallLog(rows) : undefined;
+    this.#keys = new IdempotencyKeys(driver, rows, spec.idempotencyKeyTtlMs);
+    this.#fatalCalls = marks === undefined ? new Set() : fatalCallsIn(marks);
+    for (const reply of this.#log?.loadedReplies.splice(0) ?? []) {
+      if (driver.isRestart || reply.to.includes('@')) driver.send(reply);
+    }
+  }
+
+  receive(envelope: Envelope, delivery: Delivery): void {
+    const { from, correlation, payload } = envelope;
+    const header = readCallHeader(payload);
+    const arrival = header && this.#log?.take(from, header);
+    const call = { envelope, delivery };
+    const used = header?.key && this.#keys.find(header.key.token);
+    if (arrival === 'early') this.#askToRepeat(from, header?.floor);
+    else if (header && used) this.#repeatResult(call, header, used);
+    else if (arrival === 'repeated') return;
+    else if (this.#fatalCalls.has(correlation)) {
+      const { event, to } = delivery;
+      const problem = `the step of '${event.type}' has ended the thread of '${to}'`;
+      this.#refuse(call, new ConclaveError('STEP_FAILED', `${problem}, so it was not repeated`));
+    } else {
+      const full = delivery.kind === 'remove' ? undefined : this.#driver.backlogError();
+      if (full !== undefined) this.#refuse(call, full, 'full');
+      else if (header?.key !== undefined) this.#runWithKey(call, header, header.key);
+      else this.#answer(call, this.#run(call));
+    }
+  }
+
+  /** A caller on another server has pending calls, and asks whether this driver has restarted. */
+  onProbe(from: Address): void {
+    if (this.#log?.isInOrder(from) === false) this.#askToRepeat(from, undefined);
+  }
+
+  /** Receives a message to a key address. Only the first one is the reply. */
+  onKeyReply(tag: string, from: Address, body: Uint8Array): void {
+    const [token = ''] = tag.split('.');
+    const key = this.#draft?.token === token ? this.#draft : this.#keys.find(token);
+    const reply = withRoute(body, { from, to: '' });
+    if (key !== undefined && tagOf(key) === tag && this.#keys.replyOf(key) === undefined) {
+      this.#keys.setReply(key, reply.length > STORED_MESSAGE_BYTES_MAX ? LOST_REPLY : reply);
+    }
+    for (const { address } of this.#waiters.get(tag) ?? []) this.#replyTo(address, reply);
+    this.#waiters.delete(tag);
+  }
+
+  /** Sends a reply or a refusal once its step is stored. The step's write includes it. */
+  reply(message: Outgoing): void {
+    const { outbox, send } = this.#driver;
+    if (outbox.isEmpty) {
+      send(message);
+      return;
+    }
+    this.#log?.replyWaits(message);
+    outbox.whenStored(() => {
+      this.#log?.replySent();
+      send(message);
+    });
+  }
+
+  /** Call this last before a write. */
+  seal(): void {
+    if (this.#driver.outbox.unwritten === undefined) return;
+    this.#keys.expireSome();
+    const value = this.#log?.takeChange();
+    if (value !== undefined) this.#driver.setRow(CALLS_ROW, value);
+  }
+
+  #run({ envelope, delivery }: Call): Rejection | undefined {
+    const { marks } = this.#driver;
+    if (marks !== undefined) markCall(marks, envelope.correlation);
+    const rejection = this.#driver.deliver(delivery);
+    if (marks !== undefined) markCall(marks, 0);
+    return rejection;
+  }
+
+  /** A rejected call has had no effect, so it leaves its key unused. */
+  #runWithKey(call: Call, numbers: CallNumbers, given: CallKey): void {
+    const { spec, outbox, names } = this.#driver;
+    const { envelope, delivery } = call;
+    if (!spec.persist) {
+      this.#refuse(call, keyWithoutPersist(delivery.to));
+      return;
+    }
+    if (!this.#keys.hasRoom()) {
+      const space = `the ${KEYS_BYTES_MAX / 2 ** 20} MiB for idempotency keys are used up`;
+      const problem = `'${delivery.to}' takes no new key, because ${space}`;
+      const remedy = 'try again when some have expired, or lower idempotencyKeyTtlMs';
+      this.#refuse(call, new ConclaveError('LIMIT', `${problem}; ${remedy}`), 'full');
+      return;
+    }
+    const key = this.#keys.draft(given);
+    const caller = keyAddress(delivery.to, tagOf(key), names.server);
+    if (delivery.kind === 'event') this.#wait(call, numbers, key);
+    outbox.holdBack();
+    this.#draft = key;
+    const rejection = this.#run({ envelope, delivery: { ...delivery, caller } });
+    this.#draft = undefined;
+    if (rejection === undefined) this.#keys.add(key);
+    else this.#waiters.delete(tagOf(key));
+    this.#answer(call, rejection);
+  }
+
+  #repeatResult(call: Call, header: CallHeader, key: UsedKey): void {
+    const { kind, to, event, caller } = call.delivery;
+    const reply = this.#keys.replyOf(key);
+    if (header.key?.digest !== key.digest) {
+      const problem = `the idempotency key of '${event.type}' was used for another call to '${to}'`;
+      this.#refuse(call, usage(`${problem}; give each event its own key`));
+    } else if (kind !== 'event') this.#answer(call, undefined);
+    else if (reply === undefined) this.#wait(call, header, key);
+    else if (reply.length > LOST_REPLY.length) this.#replyTo(caller as Address, reply);
+    else {
+      const problem = `'${to}' has handled '${event.type}', but its reply was too large to keep`;
+      this.#refuse(call, new ConclaveError('LIMIT', problem), 'unanswered');
+    }
+  }
+
+  #wait({ envelope: { from }, delivery }: Call, numbers: CallNumbers, key: UsedKey): void {
+    if (this.#waiters.size >= this.#sweepAtSize) this.#sweepWaiters();
+    const waiter = { ...numbers, from, address: delivery.caller as Address };
+    getOrAdd(this.#waiters, tagOf(key), () => []).push(waiter);
+  }
+
+  /** Some asks never get a reply. */
+  #sweepWaiters(): void {
+    for (const [tag, waiters] of this.#waiters) {
+      if (waiters.every((it) => this.#log?.hasEnded(it.from, it))) this.#waiters.delete(tag);
+    }
+    this.#sweepAtSize = Math.max(this.#sweepAtSize, 2 * this.#waiters.size);
+  }
+
+  /** All early calls of one moment have the same floor, so the caller gets one request. */
+  #askToRepeat(from: Address, floor: number | undefined): void {
+    if (floor !== undefined && this.#askedAt.get(from) === floor) return;
+    if (floor !== undefined) this.#askedAt.set(from, floor);
+    this.#driver.send({ to: from, kind: 'custom', payload: RESEND });
+  }
+
+  #answer(call: Call, rejection: Rejection | undefined): void {
+    const { kind, caller } = call.delivery;
+    if (rejection?.reason === 'finished') this.#replyTo(caller as Address, ANSWERS.finished);
+    else if (rejection !== undefined) this.#refuse(call, rejection.error);
+    else if (kind !== 'event') this.#replyTo(caller as Address, ANSWERS.handled);
+  }
+
+  #replyTo(to: Address, payload: Uint8Array): void {
+    this.reply(outgoing(this.#driver.names, { from: '', to }, payload));
+  }
+
+  #refuse({ envelope }: Call, error: Error, reason?: RejectionReason): void {
+    this.reply(refusalOf(envelope, describeFailure(error), reason));
+  }
+}
+
+export function keyWithoutPersist(name: Address): ConclaveError {
+  return usage(`'${name}' cannot remember an idempotencyKey; give it 'persist: true'`);
+}
+
+/** The time tells apart two uses of a key, if the first one's reply comes after its expiry. */
+function tagOf({ token, createdMs }: UsedKey): string {
+  return `${token}.${createdMs.toString(36)}`;
+}

@@ -1,0 +1,69 @@
+/**
+ * The header of a call to an actor that may be persistent. It has the call's number, and may have
+ * an idempotency key:
+ *
+ *     caller | number | floor | digest of the event | token of the key
+ *
+ * The first four are little-endian doubles, and the token is ASCII.
+ */
+import { headerAt } from './messages.js';
+
+const KEY_AT = 24;
+const TOKEN_AT = 32;
+/** A token has 132 bits of a hash. */
+export const TOKEN_LENGTH = 22;
+
+/** A view of each small message would cost more than copying its numbers through this one. */
+const scratch = new Uint8Array(TOKEN_AT);
+const doubles = new DataView(scratch.buffer);
+
+export interface CallNumbers {
+  /** Random, and new for each start of the caller's system. */
+  readonly caller: number;
+  /** Counts the caller's calls to one driver, from 1. */
+  readonly number: number;
+  /** The number of the oldest call that has not ended. */
+  readonly floor: number;
+}
+
+export interface CallKey {
+  /** Stands for the key together with its actor or member. */
+  readonly token: string;
+  /** Stands for the event, and for whether the call is a `send` or an `ask`. */
+  readonly digest: number;
+}
+
+export interface CallHeader extends CallNumbers {
+  readonly key: CallKey | undefined;
+}
+
+export function headerBytesOf(key: CallKey | undefined): number {
+  return key === undefined ? KEY_AT : TOKEN_AT + TOKEN_LENGTH;
+}
+
+/** The message must have a header of `headerBytesOf(key)`. */
+export function writeCallHeader(payload: Uint8Array, numbers: CallNumbers, key?: CallKey): void {
+  const start = headerAt(payload) as number;
+  doubles.setFloat64(0, numbers.caller, true);
+  doubles.setFloat64(8, numbers.number, true);
+  doubles.setFloat64(16, numbers.floor, true);
+  doubles.setFloat64(KEY_AT, key?.digest ?? 0, true);
+  const length = key === undefined ? KEY_AT : TOKEN_AT;
+  for (let at = 0; at < length; at++) payload[start + at] = scratch[at] as number;
+  if (key === undefined) return;
+  for (let at = 0; at < TOKEN_LENGTH; at++) payload[start + length + at] = key.token.charCodeAt(at);
+}
+
+export function readCallHeader(payload: Uint8Array): CallHeader | undefined {
+  const start = headerAt(payload);
+  if (start === undefined) return undefined;
+  const length = payload[start - 1] as number;
+  for (let at = 0; at < TOKEN_AT; at++) scratch[at] = payload[start + at] as number;
+  let key: CallKey | undefined;
+  if (length > KEY_AT) {
+    const token = String.fromCharCode(...payload.subarray(start + TOKEN_AT, start + length));
+    key = { token, digest: doubles.getFloat64(KEY_AT, true) };
+  }
+  const caller = doubles.getFloat64(0, true);
+  return { caller, number: doubles.getFloat64(8, true), floor: doubles.getFloat64(16, true), key };
+}

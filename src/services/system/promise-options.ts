@@ -1,0 +1,79 @@
+/** The options `retries` and `concurrency`, which name invoked promises by their logic or id. */
+import type { AnyActorLogic, AnyStateMachine } from 'xstate';
+import { getOrAdd } from '../../../actors/get-or-add.js';
+import { usage } from '../../runtime/support/errors.js';
+import { listOf } from '../../runtime/support/list-of.js';
+import {
+  checkObject,
+  integer,
+  type RetryOptions,
+  type RetryPolicy,
+  retryPolicyOf,
+} from '../../runtime/support/retry-policy.js';
+import { catalogOf } from '../../runtime/xstate/internals.js';
+import type { Invoke } from './storage/records.js';
+import { invokesOf, isPromise } from './supported.js';
+
+const CONCURRENCY_MAX = 10_000_000;
+
+type Retries = Readonly<Record<string, RetryOptions>>;
+export type Concurrency = Readonly<Record<string, number>>;
+
+const policies = new WeakMap<Retries, Map<string, RetryPolicy>>();
+
+/** Throws `USAGE`. `owner` names the actor or the family. */
+export function checkRetries(owner: string, machine: AnyStateMachine, retries: Retries): void {
+  checkObject(`retries of ${owner}`, retries, '{ charge: { maxAttempts: 5 } }');
+  for (const name of policiesOf(retries).keys())
+    checkName(`retries.${name} of ${owner}`, name, [machine]);
+}
+
+/** Throws `USAGE`. */
+export function checkConcurrency(machines: readonly AnyStateMachine[], limits: Concurrency): void {
+  checkObject('concurrency', limits, '{ charge: 10 }');
+  for (const [name, limit] of Object.entries(limits)) {
+    integer(`concurrency.${name}`, limit, 1, CONCURRENCY_MAX);
+    checkName(`concurrency.${name}`, name, machines);
+  }
+}
+
+export function policyOf(
+  { machine, retries }: { readonly machine: AnyStateMachine; readonly retries?: Retries },
+  invoke: Invoke,
+): RetryPolicy | undefined {
+  const name = retries && nameIn(retries, machine, invoke);
+  return name === undefined ? undefined : policiesOf(retries as Retries).get(name);
+}
+
+/** Returns the key of `options` that applies to an invoke. As for stubs, an id comes first. */
+export function nameIn(
+  options: object,
+  machine: AnyStateMachine,
+  invoke: Invoke,
+): string | undefined {
+  const name = [invoke.id, invoke.src].find((it) => Object.hasOwn(options, it));
+  return name !== undefined && invokesPromise(machine, invoke.src) ? name : undefined;
+}
+
+export function invokesPromise(machine: AnyStateMachine, src: unknown): boolean {
+  return isPromise(catalogOf(machine).get(String(src)) as AnyActorLogic);
+}
+
+function policiesOf(retries: Retries): Map<string, RetryPolicy> {
+  return getOrAdd(policies, retries, () => {
+    const entries = Object.entries(retries);
+    return new Map(entries.map(([name, given]) => [name, retryPolicyOf(name, given)]));
+  });
+}
+
+function checkName(option: string, name: string, machines: readonly AnyStateMachine[]): void {
+  const promises = machines.flatMap((machine) => {
+    return invokesOf(machine).filter(({ src }) => invokesPromise(machine, src));
+  });
+  if (promises.some(({ id, src }) => id === name || src === name)) return;
+  const names = promises.map(({ id, src }) =>
+    String(src).startsWith('xstate.') ? id : String(src),
+  );
+  const advice = names.length > 0 ? `; use one of ${listOf([...new Set(names)])}` : '';
+  throw usage(`${option} names no invoked promise${advice}`);
+}
