@@ -90,6 +90,7 @@ interface InjectedBug {
   /** These select a system that reveals the bug. */
   readonly seed: number;
   readonly feature?: Feature;
+  readonly hasReliableLinks?: boolean;
   /** The start of the disagreement. Default: the naive search has found another situation. */
   readonly finding?: string;
   inject(t: Test): void;
@@ -122,6 +123,29 @@ const INJECTED_BUGS: Record<string, InjectedBug> = {
     seed: 1,
     feature: 'downtime',
     inject: (t) => replaceMethod(t, FaultRules.prototype, 'mayMissMessages', () => false),
+  },
+  'a crash loses the reliable messages that wait for the actor': {
+    seed: 1,
+    feature: 'downtime',
+    hasReliableLinks: true,
+    finding: 'the simulator has not confirmed',
+    inject(t) {
+      const { afterCrash } = Nodes.prototype;
+      replaceMethod(t, Nodes.prototype, 'afterCrash', function (this: Nodes, before, mode) {
+        return { ...afterCrash.call(this, before, mode), inbox: [] };
+      });
+    },
+  },
+  'reliable messages are lost while time passes': {
+    seed: 5,
+    feature: 'clock',
+    hasReliableLinks: true,
+    inject(t) {
+      const { afterTime } = Nodes.prototype;
+      replaceMethod(t, Nodes.prototype, 'afterTime', function (this: Nodes, node, micros) {
+        return this.of({ ...afterTime.call(this, node, micros), inbox: [] });
+      });
+    },
   },
   'time makes no long jump': {
     seed: 12,
@@ -280,7 +304,8 @@ const INJECTED_BUGS: Record<string, InjectedBug> = {
 for (const [name, bug] of Object.entries(INJECTED_BUGS)) {
   test(`generated systems: the comparison fails if ${name}`, async (t) => {
     const { seed, feature, finding = 'only the naive search found' } = bug;
-    const blueprint = feature ? generateWith(feature, seed) : generateBlueprint(seed);
+    const lossy = feature ? generateWith(feature, seed) : generateBlueprint(seed);
+    const blueprint = bug.hasReliableLinks ? withReliableLinks(lossy, seed) : lossy;
     t.same(compareSearches(blueprint, seed).disagreements, [], `seed ${seed}`);
     bug.inject(t);
     t.match(compareSearches(blueprint, seed).disagreements.join(), finding);
