@@ -41,8 +41,15 @@ export function isLibrary(path: string): boolean {
   return isConclave(path) || /[\\/]node_modules[\\/]/.test(path);
 }
 
-/** Returns the module and its imports, except for libraries. `onPath` runs before each read. */
-export function sourcesOf(entry: string, onPath: (path: string) => void = () => {}): SourceFile[] {
+/**
+ * Returns the module and the imports that `isOwn` accepts, by default all except libraries.
+ * `onPath` runs before each read.
+ */
+export function sourcesOf(
+  entry: string,
+  onPath: (path: string) => void = () => {},
+  isOwn: (path: string, importer: string, specifier: string) => boolean = (it) => !isLibrary(it),
+): SourceFile[] {
   const jiti = jitiFor(entry);
   const paths = new Set([entry]);
   const files: SourceFile[] = [];
@@ -66,7 +73,7 @@ export function sourcesOf(entry: string, onPath: (path: string) => void = () => 
       };
       const imported = resolve();
       if (imported === undefined) file.unresolved.push({ line, resolve });
-      else if (!isLibrary(imported)) paths.add(imported);
+      else if (isOwn(imported, path, specifier)) paths.add(imported);
     });
   }
   return files;
