@@ -1,6 +1,6 @@
 /**
  * A bank as a replicated state machine. Every replica applies the same operations in the same
- * order, so this class must be deterministic: no clock, no random numbers and no I/O.
+ * order, so this class must be deterministic: it does no I/O.
  */
 export default class Bank {
   /** The balance of each account, in cents. */

@@ -36,8 +36,6 @@ export type OpenStoreOptions = Omit<ShardedOptions, 'replicas'> &
     readonly defaultGroups?: number;
     /** The service has its own use for `certs`, so that option does not need `join`. */
     readonly serviceUsesCerts?: boolean;
-    /** The `Content.code` of an indivisible content, if the user has chosen it. */
-    readonly codeVersion?: string;
   };
 
 /** A service's part in the shutdown. The store waits for each step. */
@@ -49,7 +47,6 @@ export interface ShutdownSteps {
 }
 
 const ADMIN_OPTIONS = { timeoutMs: TIMEOUT, signal: 0, idempotent: BOOLEAN, onWarning: FUNCTION };
-const CODE_VERSION = /^[\w.+-]{1,64}$/;
 
 /**
  * Opens a store and creates its service. `createService` runs while the replicas start, and must
@@ -121,10 +118,7 @@ async function openTopology(
 
 /** Opens a user's state machine on a single server. */
 async function openIndivisible(content: Content, options: OpenStoreOptions): Promise<Topology> {
-  const { replicas, codeVersion, ...rest } = options;
-  if (codeVersion !== undefined) {
-    throw usage('codeVersion compares the code of several servers: add join, or leave it out');
-  }
+  const { replicas, ...rest } = options;
   // This only refuses the other cluster options, and the data directory of a member.
   await joinCluster(rest);
   return FixedTopology.open(content, options);
@@ -132,12 +126,9 @@ async function openIndivisible(content: Content, options: OpenStoreOptions): Pro
 
 /** Throws `USAGE` for options that a user's state machine cannot have in a cluster. */
 function checkIndivisibleMember(options: OpenStoreOptions): void {
-  const { replicas, codeVersion: code } = options;
+  const { replicas } = options;
   if (replicas !== undefined && typeof replicas !== 'number') {
     throw usage('with join, replicas must be a number: the cluster chooses their names');
-  }
-  if (code !== undefined && !(typeof code === 'string' && CODE_VERSION.test(code))) {
-    throw usage(`codeVersion must be a short string such as 'v2' or '1.4.0', not '${code}'`);
   }
   const sharding = ['groups', 'shards', 'balanceMs', 'mover'].find((it) => it in options);
   if (sharding === undefined) return;

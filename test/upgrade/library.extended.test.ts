@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, type Test, test } from 'tap';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
-import type { KvStore, StoreOptions } from '../../src/index.js';
+import type { KvStore, ReplicatedMachine, StoreOptions } from '../../src/index.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { conclave } from '../tools/cli/child.js';
 import { until } from '../until.js';
@@ -114,4 +114,46 @@ test('upgrade: two releases share keys and locks, and skip a lost server', { ski
   await lead(c, 'c');
   t.equal(await c.clerk().get('after'), 'upgrade', 'a skipped server returns once it is upgraded');
   t.strictSame(await c.clerk().getEntry('key'), entry, 'with the same revisions');
+});
+
+test('upgrade: a state machine with an import upgrades one server at a time', {
+  skip,
+}, async (t) => {
+  const folder = t.testdir({
+    'id.mjs': 'export const idOf = (item) => item ?? crypto.randomUUID();',
+    'list.mjs': `import { idOf } from './id.mjs';
+      export default class {
+        list = [];
+        apply(item) { return this.list[this.list.push(idOf(item)) - 1]; }
+        read() { return this.list; }
+        snapshot() { return this.list; }
+        restore(list) { this.list = list; }
+      }`,
+  });
+  const ports = await freePorts(3);
+  const start = async (release: Release, at: number): Promise<ReplicatedMachine> => {
+    const machine = await (await import(moduleOf(release))).startReplicated({
+      stateMachine: join(folder, 'list.mjs'),
+      join: ports.map((port) => `127.0.0.1:${port}`),
+      peerPort: ports[at],
+      dataDir: join(folder, `${at}`),
+      // Each start then replays the whole log.
+      maxRaftState: -1,
+    });
+    t.teardown(() => machine.close());
+    return machine;
+  };
+  const servers = await Promise.all(ports.map((_, at) => start('old', at)));
+  const expected: unknown[] = [];
+  for (const at of ports.keys()) {
+    for (const server of servers) expected.push(await server.submit(expected.length));
+    await servers[at]?.close();
+    servers[at] = await start('new', at);
+  }
+  t.same(expected, [...expected.keys()], 'the replicas of both releases understand each operation');
+  const [first] = servers as [ReplicatedMachine];
+  await until(async () => (await first.admin().status()).clusterVersion === CLUSTER_VERSION);
+  expected.push(await first.submit(null));
+  await first.kill(first.leader());
+  t.same(await first.read(), expected, 'a random id survives a failover');
 });

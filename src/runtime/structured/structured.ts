@@ -42,7 +42,7 @@ const BYTE_ORDER_MARK = 0xfeff;
 const MARKED_BYTES_MAX = 64;
 
 /** A set of any size that is fast while it is small. */
-class SeenObjects {
+export class SeenObjects {
   readonly #first: object[] = [];
   readonly #sets: Set<object>[] = [];
 

@@ -12,6 +12,7 @@ import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { ApplyContext, StateMachine } from '../../../actors/rsm/state-machine.js';
 import type { CreateContent } from '../../../actors/shards/group-machine.js';
 import { lastTerm } from '../../../machines/raft/log-metadata.js';
+import { hashModule } from '../../runtime/loader/module-hash.js';
 import { actorPath } from '../../runtime/storage/directory/data-directory.js';
 import { supportedVersionOf } from '../../runtime/storage/files/version-file.js';
 import {
@@ -29,13 +30,11 @@ import { LastingSessions, StoppedReplica } from '../../store/replicas/stopped-re
 import { readStoredLayout } from '../../store/stored-layout.js';
 import { scriptEngine } from '../redis/script-engine.js';
 import { RedisMachine } from '../redis/store/redis-machine.js';
-import {
-  CODE_TAG_BYTES,
-  hasCodeRecord,
-  wouldReplayWithOtherCode,
-} from '../replicated/code-record.js';
+import { CODE_TAG_BYTES } from '../replicated/code-name.js';
+import { hasCodeRecord, ranWithOtherFiles } from '../replicated/code-record.js';
+import { wrapGlobals } from '../replicated/entry-globals.js';
 import { loadStateMachine } from '../replicated/load-machine.js';
-import { PlainMachine } from '../replicated/plain-machine.js';
+import { SeededMachine } from '../replicated/seeded-machine.js';
 
 /**
  * The data that a stopped server has, and the data that it lacks.
@@ -76,6 +75,15 @@ export async function readStoppedStore(
   dataDir: string,
   stateMachine: string | URL | undefined,
 ): Promise<StoppedStore> {
+  // A user's state machine must get the same times and random values as in its replicas.
+  const unwrap = stateMachine === undefined ? undefined : wrapGlobals();
+  return replayStore(dataDir, stateMachine).finally(unwrap);
+}
+
+async function replayStore(
+  dataDir: string,
+  stateMachine: string | URL | undefined,
+): Promise<StoppedStore> {
   const warnings: string[] = [];
   const { description, groups, hadCode, machineOf } = readStoredLayout(dataDir, () => {
     if (stateMachine !== undefined || hasCodeRecord(dataDir)) return USER_CONTENT;
@@ -86,7 +94,8 @@ export async function readStoppedStore(
   });
   const { content, shards } = description;
   const create = await contentFactory(dataDir, content, stateMachine, hadCode);
-  if (stateMachine !== undefined && wouldReplayWithOtherCode(dataDir, moduleUrl(stateMachine))) {
+  const hash = stateMachine && (await hashModule(moduleUrl(stateMachine)));
+  if (hash && ranWithOtherFiles(dataDir, hash)) {
     warnings.push(`${stateMachine} is not the code that wrote the log, so the state may differ.`);
   }
   const found = groups.flatMap(({ gid, nodes }) => {
@@ -163,7 +172,7 @@ async function contentFactory(
       throw usage(`${dataDir} holds the log of your own state machine: ${remedy}`);
     }
     const create = await loadStateMachine(moduleUrl(stateMachine));
-    return () => new (hasCodeTags ? TaggedMachine : PlainMachine)(create());
+    return () => new (hasCodeTags ? TaggedMachine : SeededMachine)(create());
   }
   if (stateMachine !== undefined) {
     throw usage(`${dataDir} holds '${content}', not your own state machine: leave its module out`);
@@ -175,7 +184,7 @@ async function contentFactory(
 }
 
 /** In a cluster, each operation of a user's state machine starts with a tag of the code. */
-class TaggedMachine extends PlainMachine {
+class TaggedMachine extends SeededMachine {
   override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
     return super.apply(command.subarray(CODE_TAG_BYTES), context);
   }

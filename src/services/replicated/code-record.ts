@@ -1,23 +1,34 @@
 /**
  * Records which code of a user's state machine last ran in a data directory. A restart replays the
- * operations after the last snapshot with the code that is loaded then. If that code has changed,
- * acknowledged results can change too, and the user must be warned.
+ * operations after the last snapshot. Other code could change their acknowledged results, so only
+ * the recorded code may replay them.
  */
-import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { readLayoutFile, writeLayoutFile } from '../../runtime/storage/files/layout-file.js';
-import { localPath } from '../../runtime/support/user-module.js';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import type { ModuleHash } from '../../runtime/loader/module-hash.js';
+import { holdDirectory } from '../../runtime/storage/directory/process-lock.js';
+import {
+  hasStore,
+  readLayoutFile,
+  writeLayoutFile,
+} from '../../runtime/storage/files/layout-file.js';
+import { storageError, usage } from '../../runtime/support/errors.js';
+import { clusterNameOf, codeNameOf, codeTagOf } from './code-name.js';
+import { wouldReplay } from './pending-replay.js';
 
 const FILE = 'state-machine.json';
 const VERSION = 1;
 
 interface Recorded {
   readonly version: number;
-  /** The hash of the module's own file. Modules that it imports are not included. */
+  /** `ModuleHash.module`. */
   readonly sha256: string;
-  /** Every replica closed with a snapshot of all operations, so a restart replays none. */
+  /** Every replica closed with a snapshot of all the operations that it knew to be committed. */
   readonly isSnapshotted: boolean;
+  /** See `codeNameOf`. A server of cluster version 6 ignores and omits this and `imports`. */
+  readonly name?: string;
+  /** `ModuleHash.imports`. */
+  readonly imports?: string | undefined;
 }
 
 /** Whether `startReplicated` has run in this directory. */
@@ -25,59 +36,77 @@ export function hasCodeRecord(dataDir: string): boolean {
   return existsSync(join(dataDir, FILE));
 }
 
-/** Whether the module would replay operations that other code executed first. */
-export function wouldReplayWithOtherCode(dataDir: string, module: string): boolean {
+/** Whether the last run had other files than these, and did not close with a snapshot. */
+export function ranWithOtherFiles(dataDir: string, hash: ModuleHash): boolean {
   const last = readRecord(dataDir);
-  return last !== undefined && !last.isSnapshotted && last.sha256 !== hashOf(module);
+  if (last === undefined || last.isSnapshotted) return false;
+  return last.sha256 !== hash.module || (last.name !== undefined && last.imports !== hash.imports);
 }
 
 function readRecord(dataDir: string): Recorded | undefined {
   return readLayoutFile<Recorded>(join(dataDir, FILE), VERSION, (found) => found as Recorded);
 }
 
+/** @internal */
 export class CodeRecord {
+  readonly hash: ModuleHash;
   /** The last run left nothing to replay. */
   readonly wasSnapshotted: boolean;
-  /** This run may replay operations that other code executed first. */
-  readonly replaysWithOtherCode: boolean;
-  readonly #path: string;
-  readonly #module: string;
-  readonly #sha256: string;
+  /**
+   * The directory may have operations of code without a recorded name. The present code may claim
+   * them only once it has started, or fixing a module that fails to load would count as an edit.
+   */
+  readonly hasUnnamedLog: boolean;
+  readonly #dataDir: string;
+  readonly #name: string;
+  readonly #last: Recorded | undefined;
 
-  /** Records the start of a run. The directory must be locked by this process. */
-  constructor(dataDir: string, module: string) {
-    this.#path = join(dataDir, FILE);
-    this.#module = module;
-    this.#sha256 = hashOf(module);
-    this.wasSnapshotted = readRecord(dataDir)?.isSnapshotted === true;
-    this.replaysWithOtherCode = wouldReplayWithOtherCode(dataDir, module);
-    this.write(false);
+  /** Changes no data. Rejects with `USAGE` if the code would replay operations of other code. */
+  static async open(dataDir: string, hash: ModuleHash, name: string): Promise<CodeRecord> {
+    const record = new CodeRecord(dataDir, hash, name);
+    await record.#refuseOtherCode();
+    return record;
   }
 
-  /** Whether a replica that restarts now would load the code that this run began with. */
-  get isCodeUnchanged(): boolean {
-    return hashOf(this.#module) === this.#sha256;
+  private constructor(dataDir: string, hash: ModuleHash, name: string) {
+    this.hash = hash;
+    this.#dataDir = resolve(dataDir);
+    this.#name = name;
+    this.#last = readRecord(dataDir);
+    this.wasSnapshotted = this.#last?.isSnapshotted === true;
+    this.hasUnnamedLog = this.#last?.name === undefined && hasStore(dataDir);
   }
 
-  write(isSnapshotted: boolean): void {
-    const recorded: Recorded = { version: VERSION, sha256: this.#sha256, isSnapshotted };
-    writeLayoutFile(this.#path, recorded);
+  /** This process must hold the directory's lock. */
+  write({ isSnapshotted }: Pick<Recorded, 'isSnapshotted'>): void {
+    const { module: sha256, imports } = this.hash;
+    const name = this.#name;
+    const recorded: Recorded = { version: VERSION, sha256, isSnapshotted, name, imports };
+    writeLayoutFile(join(this.#dataDir, FILE), recorded);
   }
-}
 
-/** A module without a readable file, such as a `data:` URL or a package, is hashed by its name. */
-export function hashOf(module: string): string {
-  const hash = createHash('sha256');
-  try {
-    return hash.update(readFileSync(localPath(module) ?? module)).digest('hex');
-  } catch {
-    return hash.update(module).digest('hex');
+  async #refuseOtherCode(): Promise<void> {
+    const dataDir = this.#dataDir;
+    const last = this.#last;
+    if (last === undefined) return;
+    const stored = last.name ?? codeNameOf({ module: last.sha256, imports: undefined });
+    const hasOnlyHash = last.name === undefined;
+    if (stored === this.#name || (hasOnlyHash && last.sha256 === this.hash.module)) return;
+    // A record without a name also lacks the `codeVersion`, but a cluster's entries have its tag.
+    const ownTag = hasOnlyHash ? codeTagOf(clusterNameOf(this.#name)) : undefined;
+    const release = await holdDirectory(dataDir).catch((cause: unknown) => {
+      throw storageError(`the data directory ${dataDir} cannot be used`, cause);
+    });
+    try {
+      if (!wouldReplay(dataDir, { wasSnapshotted: last.isSnapshotted, ownTag })) return;
+    } finally {
+      release();
+    }
+    throw usage(
+      `the state machine's code has changed, and ${dataDir} has operations that no snapshot ` +
+        'covers. Replaying them with other code could change acknowledged results, so nothing ' +
+        'was changed. Start the earlier code, call close(), and then make the edit. If the edit ' +
+        `does not affect those operations, pass codeVersion: '${stored}'`,
+    );
   }
-}
-
-export const CODE_TAG_BYTES = 4;
-
-/** In a cluster, every operation in the log begins with this tag of the code that submitted it. */
-export function codeTagOf(code: string): Uint8Array {
-  return createHash('sha256').update(code).digest().subarray(0, CODE_TAG_BYTES);
 }

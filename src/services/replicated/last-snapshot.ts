@@ -2,17 +2,15 @@
  * Snapshots a user's state machine when it closes. The next start then replays nothing, so an edit
  * of the code cannot change the effects of acknowledged operations.
  */
-import { once } from 'node:events';
+import { hasChanged } from '../../runtime/loader/module-hash.js';
 import { abortable } from '../../runtime/support/aborted.js';
-import { messageOf } from '../../runtime/support/errors.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout, sleep } from '../../runtime/support/timers.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import type { Replicas } from '../../store/replicas/replicas.js';
-import { SELF_CHECK } from '../../store/replicas/thread/replica-node.js';
 import type { Store } from '../../store/store.js';
 import type { CodeRecord } from './code-record.js';
-import { resultOf } from './plain-machine.js';
-import { CHECK_SNAPSHOT } from './snapshot-check.js';
+import { SNAPSHOT_ADVICE, SNAPSHOT_WARNING, type SnapshotChecker } from './snapshot-checker.js';
 
 /** `close()` waits this long for the snapshots, or longer where disks are slow. */
 const LAST_SNAPSHOT_MS = 10_000;
@@ -20,15 +18,12 @@ const LAST_SNAPSHOT_MS = 10_000;
 const CATCH_UP_MS = 2_000;
 const POLL_MS = 10;
 
-const SNAPSHOT_ADVICE =
-  'Make snapshot() return the whole state as data, and make restore() rebuild the state from it, ' +
-  'including class instances';
-
 interface Closing {
   readonly store: Store;
   /** The replicas of the state machine, on all servers. */
   readonly nodes: readonly string[];
   readonly record: CodeRecord;
+  readonly checker: SnapshotChecker;
   /** False if the existing snapshots already cover every operation. */
   readonly mayReplay: boolean;
   /** The source of the warning. */
@@ -45,10 +40,11 @@ export async function closeWithSnapshot(closing: Closing): Promise<void> {
   const timer = setTimeout(() => timeout.abort(), timeoutOf(replicas));
   try {
     if (mayReplay) await abortable('it', timeout.signal, () => snapshot(closing));
-    record.write(true);
+    record.write({ isSnapshotted: true });
   } catch (error) {
     const why = timeout.signal.aborted ? 'it took too long' : messageOf(replicas.crash ?? error);
-    const [what, next] = ['close() took no complete snapshot', 'The next start replays the log.'];
+    const what = 'close() took no complete snapshot';
+    const next = 'The next start replays the log, and needs the same code.';
     // The reason may quote the state or an exception of the user's code, so the log omits it.
     const logged = { message: `${what}; onEvent has the reason. ${next}` };
     replicas.warn(actor, `${what}: ${why}. ${next}`, 'warn', logged);
@@ -57,12 +53,34 @@ export async function closeWithSnapshot(closing: Closing): Promise<void> {
   }
 }
 
-/** Has every running replica snapshot up to the leader's last entry. */
-export async function snapshotWholeLog(
+/** Has every running replica snapshot up to the leader's last entry. Rejects with `APP`. */
+export function snapshotNow(
   replicas: Replicas,
   nodes: readonly string[],
+  checker: SnapshotChecker,
 ): Promise<void> {
-  const { lastIndex } = await replicas.status(await replicas.leader(nodes));
+  return snapshotWholeLog(replicas, nodes, async (node) => {
+    const problem = await checker.problemOf(node);
+    if (problem === null) return;
+    const message = `the replicas kept their logs, because ${problem}. ${SNAPSHOT_ADVICE}`;
+    throw new ConclaveError('APP', message);
+  });
+}
+
+/** `check` gets a running replica of this server, if there is one. */
+async function snapshotWholeLog(
+  replicas: Replicas,
+  nodes: readonly string[],
+  check: (node: string) => Promise<void>,
+): Promise<void> {
+  const leader = await replicas.leader(nodes);
+  const { lastIndex } = await replicas.status(leader);
+  const local = [leader, ...nodes].find((it) => replicas.layout.isHere(it) && !replicas.isDead(it));
+  if (local !== undefined) {
+    // A new leader may not have applied its log yet. The snapshot below waits for a slower replica.
+    await catchesUp(replicas, local, lastIndex, timeoutOf(replicas));
+    await check(local);
+  }
   // Only its own server knows whether a replica was killed, so the others must answer first.
   const { answers } = await replicas.survey(nodes.filter((it) => !replicas.layout.isHere(it)));
   const running = nodes.filter((it) => replicas.layout.isHere(it) || answers.has(it));
@@ -73,39 +91,49 @@ export async function snapshotWholeLog(
  * Snapshots a store that runs entirely here. A replica without the snapshot would replay its log at
  * the next start, so dead and disconnected replicas are restarted or reconnected first.
  */
-async function snapshotGroup({ store, nodes, record }: Closing): Promise<void> {
+async function snapshotGroup({ store, nodes, record, checker }: Closing): Promise<void> {
   const { replicas } = store;
   const { network } = replicas.system;
   const deadNodes = () => nodes.filter(replicas.isDead);
   network.heal();
   for (const name of network.names) network.connect(name);
   // A restart imports the module again, and would replay the log with the edited code.
-  if (record.isCodeUnchanged)
+  if (!(await hasChanged(record.hash)))
     await Promise.allSettled(deadNodes().map((it) => replicas.restart(it)));
   const dead = deadNodes();
   if (2 * dead.length < nodes.length) {
-    const client = store.client();
-    const checked = client.shard(0).result('read', CHECK_SNAPSHOT, resultOf, timeoutOf(replicas));
-    assertSnapshotWorks(await checked.finally(() => client.close()));
-    await snapshotWholeLog(replicas, nodes);
+    await snapshotWholeLog(replicas, nodes, (node) => assertSnapshotWorks(checker, node));
   }
   const missing = new Set([...dead, ...deadNodes()]);
   if (missing.size > 0) throw new Error(`replicas are not running (${[...missing].join(', ')})`);
 }
 
 /** Snapshots this server's part of a group. That needs no leader: the last server has none. */
-async function snapshotPart({ store: { replicas }, nodes }: Closing): Promise<void> {
+async function snapshotPart({ store: { replicas }, nodes, checker }: Closing): Promise<void> {
   const { answers } = await replicas.survey(nodes);
   const upTo = Math.max(0, ...[...answers.values()].map(({ commitIndex }) => commitIndex));
   for (const node of nodes.filter(replicas.layout.isHere)) {
     if (replicas.isDead(node)) throw new Error(`replicas are not running (${node})`);
-    for (let ms = 0; (await replicas.status(node)).commitIndex < upTo; ms += POLL_MS) {
-      if (ms > CATCH_UP_MS) throw new Error(`'${node}' is behind the other replicas`);
-      await sleep(POLL_MS);
+    if (!(await catchesUp(replicas, node, upTo, CATCH_UP_MS))) {
+      throw new Error(`'${node}' is behind the other replicas`);
     }
-    assertSnapshotWorks((await once(replicas.post(node, SELF_CHECK), 'message'))[0]);
+    await assertSnapshotWorks(checker, node);
     await replicas.snapshot([node]);
   }
+}
+
+/** Whether the replica learns within `limitMs` that the entry `index` is committed. */
+async function catchesUp(
+  replicas: Replicas,
+  node: string,
+  index: number,
+  limitMs: number,
+): Promise<boolean> {
+  for (let ms = 0; (await replicas.status(node)).commitIndex < index; ms += POLL_MS) {
+    if (ms > limitMs) return false;
+    await sleep(POLL_MS);
+  }
+  return true;
 }
 
 function timeoutOf({ capacity }: Replicas): number {
@@ -113,10 +141,11 @@ function timeoutOf({ capacity }: Replicas): number {
 }
 
 /** Warns and throws if a snapshot would lose state that the log still has. */
-function assertSnapshotWorks(problem: unknown): void {
+async function assertSnapshotWorks(checker: SnapshotChecker, node: string): Promise<void> {
+  const problem = await checker.problemOf(node, { refusesStub: true });
   if (problem === null) return;
-  const why = `${String(problem)}. ${SNAPSHOT_ADVICE}`;
+  const why = `${problem}. ${SNAPSHOT_ADVICE}`;
   const message = `close() kept the log instead of writing a snapshot: ${why}.`;
-  process.emitWarning(message, { type: 'ConclaveWarning', code: 'CONCLAVE_SNAPSHOT' });
+  process.emitWarning(message, SNAPSHOT_WARNING);
   throw new Error(why);
 }

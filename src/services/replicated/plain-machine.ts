@@ -14,9 +14,10 @@ import { shortageError } from '../../store/replicas/shortage.js';
 
 /**
  * A state machine for `startReplicated`. It must be deterministic: every replica applies the same
- * operations in the same order, and must reach the same state and results. Do not use random
- * numbers, files, or any clock except `context.timeMicros`. Methods must be synchronous, because
- * asynchronous work would interleave differently on each replica.
+ * operations in the same order, and must reach the same state and results. In `apply`, the clocks,
+ * `Math.random` and the random values of `crypto` are the same on every replica. Do not use files
+ * or the local time zone. Methods must be synchronous, because asynchronous work would interleave
+ * differently on each replica.
  */
 export interface UserStateMachine {
   /**

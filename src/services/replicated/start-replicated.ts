@@ -3,6 +3,8 @@
  * servers.
  */
 
+import { randomBytes } from 'node:crypto';
+import { hashModule } from '../../runtime/loader/module-hash.js';
 import { encodeStructured, NotCloneable } from '../../runtime/structured/structured.js';
 import {
   type Abortable,
@@ -35,9 +37,15 @@ import type { Replicas } from '../../store/replicas/replicas.js';
 import { openStore, type Store } from '../../store/store.js';
 import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
-import { CodeRecord, codeTagOf, hashOf } from './code-record.js';
-import { closeWithSnapshot, snapshotWholeLog } from './last-snapshot.js';
+import { clusterNameOf, codeNameOf, codeTagOf } from './code-name.js';
+import { CodeRecord } from './code-record.js';
+import { CopyThread } from './copy-thread.js';
+import { SEED_BYTES } from './entry-values.js';
+import { closeWithSnapshot, snapshotNow } from './last-snapshot.js';
+import { assertUnchanged, type LoadedCode } from './load-machine.js';
 import { FORCE_REMEDY, FORCED, resultOf } from './plain-machine.js';
+import { FIRST_SEEDED_VERSION, SEEDED } from './seeded-machine.js';
+import { SnapshotChecker } from './snapshot-checker.js';
 import type { UserReplicaInput } from './user-replica.js';
 
 const ACTOR = 'replicated';
@@ -51,8 +59,8 @@ export interface ReplicatedOptions extends ReplicaGroupOptions, CapacityOptions,
    */
   readonly stateMachine: URL | string;
   /**
-   * With `join`, names the behavior of the state machine. All servers must have the same value.
-   * Default: a hash of the module's file.
+   * Names the behavior of the state machine. Only code with the same name may replay a log, and all
+   * servers must have the same name. Default: a hash of the module and your imported files.
    */
   readonly codeVersion?: string;
 }
@@ -93,16 +101,11 @@ export interface OperationOptions extends SubmitOptions {
 
 const TIMEOUT_MS = 30_000;
 
-const REPLAY_WARNING =
-  'the state machine has changed, and the last run did not close with a snapshot. Operations ' +
-  'after the last snapshot are replayed with the new code, so acknowledged results may change ' +
-  'and replicas may disagree. Check the state. Before an edit, close() with all replicas running.';
-
 /**
  * Starts the replicas of your state machine. With `join`, this process is one of several servers,
  * and the call resolves once the cluster accepts operations. Rejects with `APP` if the module
- * exports no state machine, with `USAGE` if the other servers run other code, and with the errors
- * of `RaftCluster.start`.
+ * exports no state machine, with `USAGE` if the other servers run other code or the log has
+ * operations of other code to replay, and with the errors of `RaftCluster.start`.
  *
  * @example
  * const bank = await startReplicated({ stateMachine: './bank.js', dataDir: './bank-data' });
@@ -115,17 +118,19 @@ export async function startReplicated(options: ReplicatedOptions): Promise<Repli
 }
 
 async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
-  const { codeVersion, maxMemory, maxRaftState, replicas = REPLICAS } = options;
-  const stateMachine = moduleUrl(options.stateMachine);
-  const sha256 = codeVersion === undefined ? hashOf(stateMachine) : undefined;
+  const { codeVersion, dataDir, maxMemory, maxRaftState, replicas = REPLICAS } = options;
+  const hash = await hashModule(moduleUrl(options.stateMachine));
+  const name = codeNameOf(hash, codeVersion);
+  const stateMachine = { url: hash.url, hash: codeVersion === undefined ? hash : undefined };
+  const record = dataDir === undefined ? undefined : await CodeRecord.open(dataDir, hash, name);
   // A state that is smaller than its share of the default limit is not worth measuring.
   const count = typeof replicas === 'number' ? replicas : REPLICAS;
   const shareBytes = defaultMaxBytes(machineBytes(), count) / count;
   const measureFromBytes = maxMemory === undefined ? shareBytes : 0;
   const content: Content = {
     ...REPLICA,
-    input: { stateMachine, measureFromBytes, sha256 } satisfies UserReplicaInput,
-    code: sha256?.slice(0, 12) ?? (codeVersion as string),
+    input: { stateMachine, measureFromBytes } satisfies UserReplicaInput,
+    code: clusterNameOf(name),
     isIndivisible: true,
     warnsAs: ACTOR,
     capacity: {
@@ -133,9 +138,32 @@ async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
       ...(maxRaftState === -1 && { compact: async () => {} }),
     },
   };
-  return openStore(content, options, async (store) => {
-    return new ReplicatedMachine(store, await store.started, stateMachine, options);
+  let copy: CopyThread | undefined;
+  const create = async (store: Store): Promise<ReplicatedMachine> => {
+    // In a cluster, the replicas apply the operations of other servers before the start has ended.
+    if (record?.hasUnnamedLog === false) record.write({ isSnapshotted: false });
+    copy = new CopyThread(stateMachine);
+    const checker = new SnapshotChecker(store.replicas, copy, ACTOR);
+    const capacity = await store.started;
+    if (record?.hasUnnamedLog) record.write({ isSnapshotted: false });
+    await copy.loaded;
+    const parts = { capacity, code: stateMachine, copy, checker, record };
+    return new ReplicatedMachine(store, parts, options);
+  };
+  return openStore(content, options, create).catch(async (error: unknown) => {
+    await copy?.close();
+    throw error;
   });
+}
+
+/** @internal */
+interface MachineParts {
+  readonly capacity: CapacityMonitor;
+  readonly code: LoadedCode;
+  readonly copy: CopyThread;
+  readonly checker: SnapshotChecker;
+  /** Undefined without a `dataDir`. */
+  readonly record: CodeRecord | undefined;
 }
 
 /**
@@ -151,37 +179,37 @@ async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
 export class ReplicatedMachine extends StoreHandle {
   readonly #store: Store;
   readonly #replicas: Replicas;
-  /** The bytes that precede each operation; see `codeTagOf`. */
-  readonly #codeTag: Uint8Array | undefined;
+  readonly #code: LoadedCode;
+  /** The bytes that precede each operation; see `codeTagOf`. They are empty without `join`. */
+  readonly #codeTag: Uint8Array;
+  /** The bytes that follow the tag; see `SeededMachine`. */
+  readonly #seed = Buffer.concat([SEEDED, randomBytes(SEED_BYTES)]);
+  readonly #checker: SnapshotChecker;
   readonly #client: BaseClient;
   readonly #capacity: CapacityMonitor;
   #hasSubmitted = false;
 
   /** @internal */
-  constructor(store: Store, capacity: CapacityMonitor, module: string, options: ReplicatedOptions) {
+  constructor(store: Store, parts: MachineParts, { maxRaftState }: ReplicatedOptions) {
     super(store);
-    const { dataDir, maxRaftState } = options;
+    const { record, checker, copy } = parts;
     const { replicas, code } = store.topology;
     this.#store = store;
     this.#replicas = replicas;
-    this.#codeTag = code === undefined ? undefined : codeTagOf(code);
+    this.#code = parts.code;
+    this.#codeTag = code === undefined ? new Uint8Array(0) : codeTagOf(code);
+    this.#checker = checker;
     this.#client = store.client().shard(0);
-    this.#capacity = capacity;
-    if (dataDir === undefined) return;
-    const record = new CodeRecord(dataDir, module);
-    if (record.replaysWithOtherCode) {
-      const message = `${dataDir}: ${REPLAY_WARNING}`;
-      // The user's data is at stake, so this warning does not depend on a listener.
-      process.emitWarning(message, { type: 'ConclaveWarning', code: 'CONCLAVE_REPLAY' });
-      replicas.warn(ACTOR, message);
-    }
-    const afterHandOver = () => {
+    this.#capacity = parts.capacity;
+    const takeLastSnapshot = async (): Promise<void> => {
+      if (record === undefined) return;
       // Operations with a tag may also have been submitted by other servers.
       const mayReplay = this.#hasSubmitted || !record.wasSnapshotted || code !== undefined;
-      if (mayReplay && maxRaftState === -1) return undefined;
-      return closeWithSnapshot({ store, nodes: this.nodes, record, mayReplay, actor: ACTOR });
+      if (mayReplay && maxRaftState === -1) return;
+      const { nodes } = this;
+      await closeWithSnapshot({ store, nodes, record, checker, mayReplay, actor: ACTOR });
     };
-    store.onClose({ afterHandOver });
+    store.onClose({ afterHandOver: () => takeLastSnapshot().finally(() => copy.close()) });
   }
 
   /** The names of the replicas, on all servers. */
@@ -208,8 +236,10 @@ export class ReplicatedMachine extends StoreHandle {
     const { force, ...limits } = typeof options === 'object' ? (options ?? {}) : {};
     if (force !== true) this.#capacity.assert();
     this.#hasSubmitted = true;
-    const marked = force === true ? Buffer.concat([FORCED, bytes]) : bytes;
-    const command = this.#codeTag === undefined ? marked : Buffer.concat([this.#codeTag, marked]);
+    const parts = [this.#codeTag];
+    if (this.#replicas.system.clusterVersion >= FIRST_SEEDED_VERSION) parts.push(this.#seed);
+    if (force === true) parts.push(FORCED);
+    const command = Buffer.concat([...parts, bytes]);
     return (await this.#ask('submit', command, limits)) as Result;
   }
 
@@ -224,7 +254,8 @@ export class ReplicatedMachine extends StoreHandle {
 
   /**
    * Has every running replica write a snapshot of all operations acknowledged so far. A restart
-   * does not replay these, so an edit of the state machine cannot change their effects.
+   * does not replay these, so an edit of the state machine cannot change their effects. Rejects
+   * with `APP` if `restore` does not reproduce the state.
    *
    * @example
    * await bank.submit({ open: 'ann', amount: 100 });
@@ -232,8 +263,22 @@ export class ReplicatedMachine extends StoreHandle {
    */
   snapshot(options?: Abortable): Promise<void> {
     return abortableCall('snapshot', options, () => {
-      return this.#withCause(snapshotWholeLog(this.#replicas, this.nodes));
+      return this.#withCause(snapshotNow(this.#replicas, this.nodes, this.#checker));
     });
+  }
+
+  /**
+   * Restarts a replica from its data on disk. Rejects with `USAGE` without a `dataDir`. If the
+   * code was edited since the start, it rejects with `APP`, and a running replica keeps running.
+   */
+  override async restart(node: string | PromiseLike<string>, options?: Abortable): Promise<void> {
+    const checked = Promise.resolve(node).then(async (name) => {
+      if (this.#replicas.layout.isHere(name)) await assertUnchanged(this.#code);
+      return name;
+    });
+    // The call does not wait for the name if its options are invalid, or its signal is aborted.
+    checked.catch(() => {});
+    return super.restart(checked, options);
   }
 
   /** The name of the current leader. Rejects with `TIMEOUT` if there is none for 30 s. */

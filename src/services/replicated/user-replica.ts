@@ -5,25 +5,26 @@ import { runInNewContext } from 'node:vm';
 import type { ApplyContext, MemoryUse, ReadContext } from '../../../actors/rsm/state-machine.js';
 import { RESULT_BYTES_MAX } from '../../../actors/rsm/wire.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
-import { ConclaveError } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
 import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 import { heapLimitBytes, oldBytes } from '../../store/replicas/thread/memory-gauge.js';
-import { CODE_TAG_BYTES, codeTagOf, hashOf } from './code-record.js';
-import { loadStateMachine } from './load-machine.js';
-import { encodeFailure, resultOf, type UserStateMachine } from './plain-machine.js';
-import { CHECK_SNAPSHOT, SnapshotCheckedMachine } from './snapshot-check.js';
+import type { SnapshotChecks } from '../../store/replicas/thread/replica-node.js';
+import { CODE_TAG_BYTES, codeTagOf, hasCodeTag } from './code-name.js';
+import { wrapGlobals } from './entry-globals.js';
+import { type LoadedCode, loadUnchanged } from './load-machine.js';
+import { encodeFailure, type UserStateMachine } from './plain-machine.js';
+import { SeededMachine } from './seeded-machine.js';
+import { initialOf, mayBeStub, RestoreCheck, type Sample, sampleOf } from './snapshot-check.js';
+import { CheckedGate } from './snapshot-gate.js';
 
 export interface UserReplicaInput {
-  readonly stateMachine: string;
+  readonly stateMachine: LoadedCode;
   /** The state is measured once the thread uses this much memory. */
   readonly measureFromBytes: number;
   /** The store has no memory limit, so the state is never measured. */
   readonly isUnlimited?: boolean;
   /** See `Topology.code`. */
   readonly code?: string;
-  /** The hash that the module must still have when a replica with a `code` loads it. */
-  readonly sha256?: string | undefined;
 }
 
 /** The pause after a measurement, as a multiple of its duration. Measuring takes 2% of the time. */
@@ -32,21 +33,30 @@ const PAUSE_FACTOR = 50;
 /** The `BindingFactory` of such a replica. */
 export async function actor(given: unknown): Promise<ActorBinding> {
   const input = given as UserReplicaInput;
-  const { stateMachine, code, sha256 } = input;
-  if (code !== undefined && sha256 !== undefined && sha256 !== hashOf(stateMachine)) {
-    const remedy = 'restore the file, or stop all servers and start them with the new code';
-    throw new ConclaveError('APP', `${stateMachine} was edited while its cluster runs: ${remedy}`);
-  }
-  const machine = new UserMachine(await loadStateMachine(stateMachine), input);
+  wrapGlobals();
+  const create = await loadUnchanged(input.stateMachine);
+  const own = create();
+  const initial = initialOf(own);
+  const machine = new UserMachine(own, input);
+  const sample = (): Sample => sampleOf(own, { initial, hasApplied: machine.hasApplied });
+  const checks: SnapshotChecks = {
+    gate: new CheckedGate(sample),
+    sample,
+    // The replica has taken its last turn, and cannot wait for the separate copy of the module.
+    canSnapshotAtEnd: () => {
+      const last = sample();
+      return !mayBeStub(last) && new RestoreCheck(create, initial).problemOf(last) === null;
+    },
+  };
   // The state is the only shard of the only group. That shard never moves, and a snapshot replaces
   // the whole state, so the thread needs only one machine.
-  const unused = { index: 0, timeMicros: 0, nowMicros: 0 };
-  const check = () => resultOf(machine.read(CHECK_SNAPSHOT, unused));
-  return contentReplica(() => machine, undefined, check)(input);
+  return contentReplica(() => machine, undefined, checks)(input);
 }
 
 /** Adds the size of the state and, in a cluster, the detection of replays with other code. */
-class UserMachine extends SnapshotCheckedMachine {
+class UserMachine extends SeededMachine {
+  /** Whether this incarnation has applied an operation. */
+  hasApplied = false;
   readonly #measureFromBytes: number;
   readonly #codeTag: Uint8Array | undefined;
   #hasWarned = false;
@@ -54,16 +64,17 @@ class UserMachine extends SnapshotCheckedMachine {
   #hasChanged = true;
   #measureAtMs = 0;
 
-  constructor(create: () => UserStateMachine, { code, ...input }: UserReplicaInput) {
-    super(create);
+  constructor(machine: UserStateMachine, { code, ...input }: UserReplicaInput) {
+    super(machine);
     this.#measureFromBytes = input.isUnlimited ? Number.POSITIVE_INFINITY : input.measureFromBytes;
     this.#codeTag = code === undefined ? undefined : codeTagOf(code);
   }
 
   override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+    this.hasApplied = true;
     this.#hasChanged = true;
     if (this.#codeTag === undefined) return super.apply(command, context);
-    if (!this.#hasWarned && this.#codeTag.some((byte, at) => byte !== command[at])) {
+    if (!this.#hasWarned && !hasCodeTag(command, this.#codeTag)) {
       this.#hasWarned = true;
       const message =
         `this replica applies log entry ${context.index} with other code than the server that ` +

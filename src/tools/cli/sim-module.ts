@@ -12,6 +12,7 @@ import { nextTurn } from '../../runtime/support/timers.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
 import type { Machines } from '../../services/durable/options.js';
+import { wrapGlobals } from '../../services/replicated/entry-globals.js';
 import { stateMachineOf } from '../../services/replicated/plain-machine.js';
 import { requireSystem, systemOf } from '../../services/system/load.js';
 import { durableScenario, WORKFLOW_FIELDS } from '../durable-sim/scenario.js';
@@ -93,13 +94,16 @@ function scopeOf(given: ReturnType<typeof workflowOf>): string | undefined {
 }
 
 async function loadScenario(url: string, path?: string): Promise<Scenario> {
-  const module = await loadModule(url);
+  // Only a state machine needs the wrappers, but its packages may keep the functions as they load.
+  const unwrap = wrapGlobals();
+  const module = await loadModule(url).finally(unwrap);
   const system = systemOf(module);
   if (system !== undefined && path !== undefined) {
     return pathScenario(system, parsePath(path) ?? [], { locate, watched, onRejection });
   }
   if (system !== undefined) return searchScenario(system, { locate, watched, onRejection });
   if (!isStateMachine(module)) return workflowOrScenario(module);
+  wrapGlobals();
   checkOptionsExports(module, MACHINE_EXPORTS);
   const file = fileURLToPath(url);
   const copy = await copierOf(file, module);

@@ -9,6 +9,7 @@ import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rs
 import { Prng } from '../../runtime/random/prng.js';
 import { decodeStructured } from '../../runtime/structured/structured.js';
 import { messageOf } from '../../runtime/support/errors.js';
+import { currentValues, EntryValues } from '../../services/replicated/entry-values.js';
 import { PlainMachine, type UserStateMachine } from '../../services/replicated/plain-machine.js';
 import type { Simulation } from '../sim/simulation.js';
 import { fakeGlobals } from './fake-globals.js';
@@ -48,6 +49,8 @@ export interface ModuleCopy {
 /** The data that all replicas of a run share. */
 export interface SharedRun {
   readonly sim: Simulation;
+  /** See `EntryValues.seed`. */
+  readonly seed: Uint8Array;
   readonly load: () => ModuleCopy;
   readonly zoneOf: (node: string) => TimeZone;
   readonly calls: readonly Call[];
@@ -73,8 +76,8 @@ export class CheckedMachine implements StateMachine {
     this.#random.seek(this.#randomKey, 1, 0);
     const startMs = START_MS + Math.floor((random.uint32() / 2 ** 32) * CLOCK_OFFSET_MS_MAX);
     this.#enter = fakeGlobals(
-      () => startMs + Math.floor(run.sim.now / 1000),
-      () => this.#random.uint32() / 2 ** 32,
+      () => currentValues()?.unixMs() ?? startMs + Math.floor(run.sim.now / 1000),
+      () => currentValues()?.random() ?? this.#random.uint32() / 2 ** 32,
       run.zoneOf(node),
     );
     const { machine, invariant } = this.#enter(() => instantiate(run.load()));
@@ -102,8 +105,8 @@ export class CheckedMachine implements StateMachine {
       const nodes = `${this.#node} disagrees with ${first.node} after ${call.text}`;
       const zones = [this.#node, first.node].map((it) => `${it}: ${zoneOf(it).name}`);
       const hint =
-        'apply() must not depend on clocks, random numbers, data outside the snapshot ' +
-        `or the time zone (${[...new Set(zones)].join(', ')})`;
+        'apply() must not depend on data outside the snapshot, on a time or a random number from ' +
+        `outside apply(), or on the time zone (${[...new Set(zones)].join(', ')})`;
       this.#fail('replicated.divergence', `${nodes}: ${problem}; ${hint}`);
     });
     return NO_BYTES;
@@ -153,7 +156,10 @@ export class CheckedMachine implements StateMachine {
   /** A copy gets the same random numbers as the replica, so only its state can make it differ. */
   #outcomeOf(machine: PlainMachine, { method, argument }: Call, context: ApplyContext): Outcome {
     this.#random.seek(this.#randomKey, 0, this.#applied);
-    const reply = machine[method](new Uint8Array(argument), context as ReadContext);
+    const run = () => machine[method](new Uint8Array(argument), context as ReadContext);
+    // The client makes one call at a time, so each operation is the first of its entry.
+    const reply =
+      method === 'apply' ? new EntryValues(this.#run.seed, context, 0).during(run) : run();
     const [isDone, value] = decodeStructured(new Uint8Array(reply)) as [boolean, unknown];
     return { result: isDone ? value : { thrown: value }, state: stateOf(machine) };
   }

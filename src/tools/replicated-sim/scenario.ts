@@ -6,6 +6,7 @@ import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
 import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
 import { usage } from '../../runtime/support/errors.js';
+import { SEED_BYTES } from '../../services/replicated/entry-values.js';
 import { PlainMachine } from '../../services/replicated/plain-machine.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import { CLIENT_PAUSES } from '../sim/scenarios/kv/clients.js';
@@ -95,7 +96,9 @@ function start(
   const calls = callsOf(load, sim.stream('calls'));
   const nodes = Array.from({ length: count }, (_, at) => `n${at + 1}`);
   const zoneOf = (node: string) => ZONES[nodes.indexOf(node) % ZONES.length] as TimeZone;
-  const run: SharedRun = { sim, calls, load, zoneOf, outcomes: [], snapshots: [] };
+  const secrets = sim.stream('seed');
+  const seed = Uint8Array.from({ length: SEED_BYTES }, () => secrets.uint32());
+  const run: SharedRun = { sim, seed, calls, load, zoneOf, outcomes: [], snapshots: [] };
   const maxRaftState = random.pick([-1, 500, 5000]);
   const rsm = { ...DEFAULT_RSM_OPTIONS, epochMicros: 1000 * START_MS, maxRaftState };
   const ports = inMemoryReplica(

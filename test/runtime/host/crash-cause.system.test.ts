@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { t as file, test } from 'tap';
 import { ActorSystem, startReplicated } from '../../../src/entry/lazy.js';
 
@@ -25,7 +26,8 @@ test("request: an actor's crash is the cause of the error, with the user's stack
 });
 
 test("submit: a replica's crash is the cause of the timeout", async (t) => {
-  const code = `export default { apply() {}, restore() {}, snapshot() { throw Error('broken'); } }`;
+  const apply = `apply() { setImmediate(() => { throw Error('broken'); }); }`;
+  const code = `export default { ${apply}, restore() {}, snapshot() {} }`;
   const stateMachine = `data:text/javascript,${encodeURIComponent(code)}`;
   const crashed = new AbortController();
   const machine = await startReplicated({
@@ -35,8 +37,9 @@ test("submit: a replica's crash is the cause of the timeout", async (t) => {
     onEvent: ({ type }) => type === 'exited' && crashed.abort(),
   });
   t.teardown(() => machine.close());
-  await machine.submit(1);
-  await t.rejects(machine.snapshot({ signal: crashed.signal }));
+  const hasCrashed = once(crashed.signal, 'abort');
+  machine.submit(1).catch(() => {});
+  await hasCrashed;
   const error = await machine.submit(1, { timeoutMs: 1 }).catch((it) => it);
   t.match((error as Error).cause, { message: 'broken' });
 });

@@ -1,24 +1,33 @@
 /** What an edit of the state machine does to the operations that were acknowledged before it. */
-import { cpSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { isLockName } from '../../../src/runtime/storage/directory/process-lock.js';
-import { type ReplicatedMachine, startReplicated } from '../../../src/services/kv/index.js';
+import {
+  type ReplicatedMachine,
+  type ReplicatedOptions,
+  startReplicated,
+} from '../../../src/services/kv/index.js';
+import { wouldReplay } from '../../../src/services/replicated/pending-replay.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 
 function project(t: Test) {
   const folder = t.testdir();
-  const stateMachine = join(folder, 'account.mjs');
+  const stateMachine = join(folder, 'account.cjs');
   const warnings: string[] = [];
-  const setFee = (fee: number): void => {
-    const apply = `apply(amount) { return (this.total += amount - ${fee}); }`;
+  const setFee = (fee: number): void => writeFileSync(join(folder, 'fee.json'), String(fee));
+  const writeModule = (): void => {
+    const apply = 'apply(amount) { return (this.total += amount - FEE); }';
     const rest = 'read() { return this.total; } snapshot() { return this.total; }';
     const restore = 'restore(total) { this.total = total; }';
-    writeFileSync(stateMachine, `export default class { total = 0; ${apply} ${rest} ${restore} }`);
+    const machine = `module.exports = class { total = 0; ${apply} ${rest} ${restore} }`;
+    writeFileSync(stateMachine, `const FEE = require('./fee.json'); ${machine}`);
   };
-  const open = async (name = 'data'): Promise<ReplicatedMachine> => {
+  const open = async (name = 'data', options: Partial<ReplicatedOptions> = {}) => {
     const account = await startReplicated({
+      ...options,
       stateMachine,
       dataDir: join(folder, name),
       onEvent: (event) => {
@@ -34,7 +43,8 @@ function project(t: Test) {
     cpSync(join(folder, 'data'), join(folder, name), { recursive: true, filter });
   };
   setFee(0);
-  return { stateMachine, setFee, open, copyTo, warnings };
+  writeModule();
+  return { folder, stateMachine, setFee, open, copyTo, warnings };
 }
 
 /** The total by each of two leaders. */
@@ -59,19 +69,124 @@ test('reload: close() keeps the acknowledged state, also of replicas that were a
   t.same(warnings, []);
 });
 
-test('reload: after a crash, operations since snapshot() are replayed with a warning', async (t) => {
-  const { setFee, open, copyTo, warnings } = project(t);
+/** The contents of all files, by path. */
+function filesIn(folder: string): Record<string, string> {
+  const paths = readdirSync(folder, { recursive: true }).map((it) => join(folder, String(it)));
+  const files = paths.filter((it) => statSync(it).isFile());
+  return Object.fromEntries(files.map((it) => [it, readFileSync(it, 'base64')]));
+}
+
+const REFUSAL = /code has changed.*pass codeVersion: '(\w+)'$/;
+
+test('reload: after a crash, other code starts only if it has nothing to replay', async (t) => {
+  const { folder, setFee, open, copyTo, warnings } = project(t);
+  const one = { replicas: 1 };
+  const account = await open('data', one);
+  await account.submit(1000);
+  setFee(1);
+  await t.rejects(account.restart('n1'), { code: 'APP', message: /was edited/ });
+  await t.resolves(account.snapshot(), 'the replica still runs, and the check has the old code');
+  copyTo('covered');
+  t.equal(await account.submit(100), 1100);
+  await account.kill('n1');
+  await account.close();
+  t.match(warnings, [/close\(\) took no complete snapshot: replicas are not running/]);
+
+  const before = filesIn(join(folder, 'data'));
+  const refusal = await open('data', one).then(String, ({ message }: Error) => message);
+  t.match(refusal, REFUSAL);
+  await t.rejects(open('data', { ...one, codeVersion: 'v2' }), { code: 'USAGE', message: REFUSAL });
+  t.same(filesIn(join(folder, 'data')), before, 'a refused start changes nothing');
+  const codeVersion = REFUSAL.exec(refusal)?.[1] as string;
+  t.equal(await (await open('data', { ...one, codeVersion })).read(), 1099);
+  t.equal(await (await open('covered', one)).submit(100), 1099);
+});
+
+test('reload: a replica that missed operations would get them with the other code', async (t) => {
+  const { setFee, open, copyTo } = project(t);
   const account = await open();
+  await account.kill('n1');
   await account.submit(1000);
   await account.snapshot();
-  await account.submit(100);
-  for (const node of account.nodes) await account.kill(node);
   copyTo('crashed');
   setFee(1);
-  t.same(await totals(await open('crashed')), [1099, 1099]);
-  t.match(warnings, [/state machine has changed.*replayed with the new code/]);
-  await account.close();
-  t.match(warnings[1], /close\(\) took no complete snapshot: replicas are not running/);
+  await t.rejects(open('crashed'), { code: 'USAGE', message: REFUSAL });
+});
+
+test('reload: a replica that crashes after an edit does not start with the other code', async (t) => {
+  const { stateMachine } = project(t);
+  const source = `let count = 0;
+    const apply = (crashes) => (crashes ? setImmediate(() => process.exit(1)) && 0 : ++count);
+    module.exports = { apply, snapshot: () => count, restore: (it) => (count = it) };`;
+  writeFileSync(stateMachine, source);
+  const errors: unknown[] = [];
+  await using counter = await startReplicated({
+    stateMachine,
+    dataDir: join(stateMachine, '../data'),
+    replicas: 1,
+    onEvent: (event) => void (event.type === 'exited' && errors.push(event.death.error)),
+  });
+  await counter.submit(false);
+  writeFileSync(stateMachine, source.replace('++', '--'));
+  counter.submit(true).catch(() => {});
+  await until(() => errors.length > 1);
+  t.match(errors[1], { code: 'APP', message: /was edited/ });
+});
+
+test('reload: a record without a name knows only the module, and none knows nothing', async (t) => {
+  const { folder, stateMachine, setFee, open, copyTo } = project(t);
+  const one = { replicas: 1 };
+  const account = await open('data', one);
+  await account.submit(100);
+  const path = join(folder, 'data', 'state-machine.json');
+  const { version, sha256, isSnapshotted } = JSON.parse(readFileSync(path, 'utf8'));
+  writeFileSync(path, JSON.stringify({ version, sha256, isSnapshotted }));
+  copyTo('unchanged');
+  copyTo('edited');
+  rmSync(path);
+  copyTo('unrecorded');
+
+  rmSync(join(folder, 'fee.json'));
+  await t.rejects(open('unchanged', one), { code: 'APP' });
+  setFee(0);
+  t.equal(await (await open('unchanged', one)).read(), 100, 'the failed start recorded no name');
+  writeFileSync(stateMachine, '// edited', { flag: 'a' });
+  await t.rejects(open('edited', one), { message: RegExp(`'${sha256.slice(0, 12)}'$`) });
+  t.equal(await (await open('unrecorded', one)).read(), 100);
+});
+
+test('reload: an automatic snapshot waits until a copy of the module passes the check', async (t) => {
+  const { folder, stateMachine, open, copyTo, setFee, warnings } = project(t);
+  const emitted = t.capture(process, 'emitWarning', () => {});
+  // A second copy in the replica's own thread would share this state.
+  const source = `require('./fee.json');
+    const state = (globalThis.state ??= { count: 0, owner: null, restores: 0 });
+    module.exports = {
+      apply(owner) { state.owner = owner; state.count++; },
+      read: () => state,
+      snapshot: () => ({ count: state.count, owner: state.owner }),
+      restore({ count }) { state.count = count; state.restores++; },
+    };`;
+  writeFileSync(stateMachine, source);
+  const options = { replicas: 1, maxRaftState: 1 };
+  const notes = await open('data', options);
+  await notes.submit('ann');
+  await until(() => warnings.length > 0);
+  t.match(warnings, [/keep their logs.*after restore\(\)/]);
+  t.match(emitted(), [{ args: [/keep their logs/, { code: 'CONCLAVE_SNAPSHOT' }] }]);
+  await t.rejects(notes.snapshot(), { code: 'APP', message: /after restore\(\)/ });
+  const expected = { count: 1, owner: 'ann', restores: 0 };
+  t.same(await notes.read(), expected, 'the running state is untouched');
+  copyTo('kept');
+  t.same(await (await open('kept', { replicas: 1 })).read(), expected);
+
+  await notes.submit(null);
+  const question = { wasSnapshotted: false, ownTag: undefined };
+  await until(() => !wouldReplay(join(folder, 'data'), question));
+  copyTo('passed');
+  setFee(1);
+  const restored = await open('passed', { replicas: 1 });
+  t.same(await restored.read(), { count: 2, owner: null, restores: 1 }, 'a later check passes');
 });
 
 test('reload: close() keeps the log if restore() does not reproduce the state', async (t) => {
@@ -79,7 +194,7 @@ test('reload: close() keeps the log if restore() does not reproduce the state', 
   const emitted = t.capture(process, 'emitWarning', () => {});
   const source = `class Sum { total = 0; add(x) { return (this.total += x); } }
     let sum = new Sum();
-    export default { apply: (x) => sum.add(x), snapshot: () => sum, restore(s) { sum = s; } };`;
+    module.exports = { apply: (x) => sum.add(x), snapshot: () => sum, restore(s) { sum = s; } };`;
   writeFileSync(stateMachine, source);
   const first = await open();
   await first.submit(5);

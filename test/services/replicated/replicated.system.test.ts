@@ -1,7 +1,9 @@
+import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { encode } from '../../../actors/codec/positional.js';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
 import { startReplicated } from '../../../src/services/kv/index.js';
+import { recover } from '../../../src/services/recovery/recover.js';
 import { PlainMachine, resultOf } from '../../../src/services/replicated/plain-machine.js';
 import { until } from '../../until.js';
 
@@ -63,6 +65,31 @@ test('replicated: a bank that loses no money, whatever happens to its replicas',
   t.equal(await again.read('total'), total, 'from the disks');
   t.equal(await again.read('transfers'), moved);
   await t.rejects(again.read('x'), { code: 'APP', message: /no account 'x'/ });
+});
+
+test('replicated: apply() gets the same times and ids after a failover and a replay', async (t) => {
+  const folder = t.testdir({
+    'orders.mjs': `import { randomUUID } from 'node:crypto';
+      const { now } = Date;
+      let orders = [];
+      export default {
+        apply: () => orders[orders.push([randomUUID(), now(), Math.random()]) - 1],
+        read: () => orders,
+        snapshot: () => orders,
+        restore: (state) => (orders = state),
+      };`,
+  });
+  const stateMachine = join(folder, 'orders.mjs');
+  const options = { stateMachine, dataDir: join(folder, 'data'), maxRaftState: -1 };
+  await using shop = await startReplicated(options);
+  const orders = await Promise.all(ACCOUNTS.map((it) => shop.submit<unknown[]>(it)));
+  t.equal(new Set(orders.map(([id]) => id)).size, orders.length);
+  await shop.kill(shop.leader());
+  t.same(new Set(await shop.read<unknown[]>()), new Set(orders));
+  await shop.close();
+  await recover({ dataDir: options.dataDir, stateMachine, confirm: () => true });
+  await using recovered = await startReplicated({ ...options, replicas: 1 });
+  t.same(new Set(await recovered.read<unknown[]>()), new Set(orders));
 });
 
 test('replicated: a module that is not a state machine is reported', async (t) => {

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import {
@@ -22,9 +22,11 @@ const SERVER = new URL('../../fixtures/replicated-server.js', import.meta.url);
 /** Writes a state machine that keeps a list. `entry` is the expression that it stores. */
 function listModule(folder: string, name: string, entry = 'item'): string {
   const path = join(folder, `${name}.mjs`);
+  writeFileSync(join(folder, 'helper.mjs'), '');
   writeFileSync(
     path,
-    `export default class {
+    `import './helper.mjs';
+    export default class {
       list = [];
       apply(item) {
         if (item === 'throw') throw new Error('no');
@@ -82,10 +84,10 @@ test('startReplicated with join: three processes', async (t) => {
   const list = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
   const servers = new Map<string, Server>();
   const at = (name: string) => servers.get(name) as Server;
-  const start = (name: string, stateMachine = first) => {
+  const start = (name: string, stateMachine = first, more = {}) => {
     const peerPort = ports['abcd'.indexOf(name)] as number;
     const options = { stateMachine, join: list, name, peerPort, dataDir: join(folder, name) };
-    servers.set(name, new Server(t, options));
+    servers.set(name, new Server(t, { ...options, ...more }));
     return at(name).call<string[]>('nodes');
   };
   const all = ['a', 'b', 'c'];
@@ -118,7 +120,8 @@ test('startReplicated with join: three processes', async (t) => {
   await killed;
 
   const otherCode = { code: 'USAGE', message: /runs state machine code .* use the same file/ };
-  await t.rejects(start(lost, second), otherCode, 'a member that restarts with other code');
+  const otherLog = { code: 'USAGE', message: /code has changed.*pass codeVersion/ };
+  await t.rejects(start(lost, second), otherLog, 'a member that restarts with other code');
   await t.rejects(start('d', second), otherCode, 'a new server with other code');
   await Promise.all([lost, 'd'].map((name) => at(name).kill()));
   const asStore = startStore({ join: list, peerPort: ports[3] ?? 0, dataDir: join(folder, 'kv') });
@@ -130,7 +133,14 @@ test('startReplicated with join: three processes', async (t) => {
     'neither has become a member',
   );
 
-  await Promise.all([x, y].map((name) => at(name).kill()));
+  writeFileSync(join(folder, 'helper.mjs'), '// edited');
+  const refusal = await start(lost).then(String, ({ message }: Error) => message);
+  await at(lost).kill();
+  await start(lost, first, { codeVersion: /codeVersion: '(\w+)'/.exec(refusal)?.[1] });
+  t.same(await at(lost).call('read'), expected, 'the stored name joins servers that set no name');
+  writeFileSync(join(folder, 'helper.mjs'), '');
+
+  await Promise.all(all.map((name) => at(name).kill()));
   await Promise.all(all.map((name) => start(name)));
   t.same(await at(lost).call('read'), expected, 'kill -9 and restart of all servers');
 
@@ -166,7 +176,7 @@ test('startReplicated with join: three processes', async (t) => {
   for (const name of staying) t.equal(at(name).stderr, '');
 });
 
-test('startReplicated with join: a replica warns if it replays with other code', async (t) => {
+test('startReplicated with join: other code is refused, and its entries cause a warning', async (t) => {
   const folder = t.testdir();
   const [peerPort = 0] = await freePorts(1);
   const common = {
@@ -178,9 +188,30 @@ test('startReplicated with join: a replica warns if it replays with other code',
   const before = new Server(t, { ...common, stateMachine: listModule(folder, 'v1') });
   await before.call('submit', 'x');
   await before.kill();
-  const after = new Server(t, { ...common, stateMachine: listModule(folder, 'v2', '1') });
+  const edited = { ...common, stateMachine: listModule(folder, 'v2', '1') };
+  await t.rejects(startReplicated(edited), { code: 'USAGE', message: /pass codeVersion/ });
+  // Without a record, as for the entries that peers send, only the tags reveal the other code.
+  rmSync(join(common.dataDir, 'state-machine.json'));
+  const after = new Server(t, edited);
   t.same(await after.call('read'), [1]);
   await until(async () => /with other code than the server/.test(after.stderr));
+});
+
+test('startReplicated with join: the tags supply a codeVersion that the record lacks', async (t) => {
+  const folder = t.testdir();
+  const [peerPort = 0] = await freePorts(1);
+  const dataDir = join(folder, 'a');
+  const common = { join: [`127.0.0.1:${peerPort}`], peerPort, replicas: 1, dataDir };
+  const stateMachine = listModule(folder, 'list');
+  const before = new Server(t, { ...common, stateMachine, codeVersion: 'v1' });
+  await before.call('submit', 'x');
+  await before.kill();
+  const record = { version: 1, sha256: 'f'.repeat(64), isSnapshotted: false };
+  writeFileSync(join(dataDir, 'state-machine.json'), JSON.stringify(record));
+  const start = (codeVersion: string) => startReplicated({ ...common, stateMachine, codeVersion });
+  await t.rejects(start('v2'), { code: 'USAGE', message: /code has changed/ });
+  await using same = await start('v1');
+  t.same(await same.read(), ['x']);
 });
 
 test('startReplicated with join: close() snapshots without the controller', async (t) => {
@@ -208,20 +239,20 @@ test('startReplicated with join: unsuitable options and directories are refused'
   };
   const member = { ...alone, join: [`127.0.0.1:${peerPort}`], peerPort };
   const refused: readonly [object, RegExp][] = [
-    [{ ...member, dataDir: undefined }, /needs a data directory/],
+    [{ ...member, dataDir: undefined }, /dataDir is not set/],
     [{ ...member, fsync: false }, /fsync must be on/],
     [{ ...member, replicas: ['x'] }, /must be a number/],
     [{ ...member, replicas: 0 }, /1 to 31 replicas/],
-    [{ ...member, shards: 4 }, /leave 'shards' out/],
+    [{ ...member, shards: 4 }, /has no option 'shards'/],
     [{ ...member, maxMemory: -1 }, /maxMemory must be/],
     [{ ...member, codeVersion: '' }, /codeVersion must be/],
     [{ ...alone, peerPort }, /need --join/],
-    [{ ...alone, codeVersion: 'v1' }, /add join/],
+    [{ ...alone, codeVersion: 'v 1' }, /codeVersion must be/],
   ];
   for (const [options, message] of refused) {
     await t.rejects(startReplicated(options as ReplicatedOptions), { code: 'USAGE', message });
   }
-  t.same(readdirSync(folder), ['list.mjs'], 'nothing was written');
+  t.same(readdirSync(folder), ['helper.mjs', 'list.mjs'], 'nothing was written');
 
   const before = await startReplicated(alone);
   t.throws(() => before.admin(), { code: 'USAGE' });

@@ -16,6 +16,8 @@ import {
   startStore,
   startTelemetry,
 } from '../../../src/entry/lazy.js';
+import { hashModule } from '../../../src/runtime/loader/module-hash.js';
+import { codeNameOf } from '../../../src/services/replicated/code-name.js';
 import { CodeRecord } from '../../../src/services/replicated/code-record.js';
 import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { ask, freePorts } from '../bootstrap/fleet.js';
@@ -116,7 +118,8 @@ test('startReplicated: a backup starts a cluster, and one of its servers is reco
   t.ok((second ?? 0) > lost, 'the log index does not go back');
   await t.rejects(recover({ dataDir, confirm: () => true }), /--state-machine/);
   // After a crash, the code record says that the log has operations to replay.
-  new CodeRecord(dataDir, pathToFileURL(stateMachine).href);
+  const hash = await hashModule(pathToFileURL(stateMachine).href);
+  (await CodeRecord.open(dataDir, hash, codeNameOf(hash))).write({ isSnapshotted: false });
   const edited = join(root, 'edited.mjs');
   writeFileSync(edited, `${TICKETS}\n`);
   const { report } = await recover({ dataDir, stateMachine: edited, output: from });

@@ -36,7 +36,8 @@ function follower(rsm = DEFAULT_RSM_OPTIONS) {
     restore: ignore,
   };
   const binding = workingReplicaBinding({ rsm, beginTogether: true }, () => {
-    return { machine, selfCheck: () => appliedCount };
+    const gate = { allows: () => true, connect: ignore };
+    return { machine, checks: { gate, sample: () => appliedCount, canSnapshotAtEnd: () => true } };
   });
   const { log, service } = (binding.ports?.(context) ?? {}) as unknown as RsmPorts;
   const set: string[] = [];

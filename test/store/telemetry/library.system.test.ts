@@ -223,6 +223,7 @@ test("secrets: the exceptions of a user's state machine are not logged", async (
   const folder = t.testdir({
     'machine.mjs': `export default () => ({
       apply(value) { this.value = value; throw new Error(value); },
+      read(value) { setImmediate(() => { throw new RangeError(value); }); },
       snapshot() { throw new RangeError(this.value); },
       restore() {},
     });`,
@@ -232,7 +233,7 @@ test("secrets: the exceptions of a user's state machine are not logged", async (
   const machine = await startReplicated({ telemetry, stateMachine, dataDir, replicas: 1 });
   t.teardown(() => machine.close());
   await t.rejects(machine.submit('SECRET-operation'), /SECRET/);
-  machine.snapshot().catch(() => {});
+  machine.read('SECRET-question').catch(() => {});
   const { message } = (await logged('thread_failed')) ?? {};
   t.match(message, /^failed and restarts in \d+ ms: .*RangeError at .*machine\.mjs:3/);
   await machine.close();

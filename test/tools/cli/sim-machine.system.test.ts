@@ -36,7 +36,8 @@ const CASES: Readonly<Record<string, readonly [source: string, invariant?: strin
     module.exports = { apply: (n) => (sum += n), snapshot: () => sum, restore: (it) => (sum = it) };
     module.exports.operations = () => [1, 2, 3];`,
   ],
-  'date.mjs': [machine(adding('new Date().toDateString()')), 'divergence'],
+  'date.mjs': [machine(adding('new Date().toISOString() + performance.now()'))],
+  'early-date.mjs': [machine(adding('startMs'), 'const startMs = Date.now();'), 'snapshot'],
   'local-day.mjs': [machine(adding(`${LOG_DATE}.getDate()`)), 'divergence'],
   'local-parse.mjs': [machine(adding("Date.parse('2030-05-01T10:00')")), 'divergence'],
   'local-format.mjs': [
@@ -49,11 +50,10 @@ const CASES: Readonly<Record<string, readonly [source: string, invariant?: strin
       "const days = new Intl.DateTimeFormat('en', { timeZone: 'Asia/Tokyo' });",
     ),
   ],
-  'random.mjs': [machine(adding('Math.random()')), 'divergence'],
-  'uuid.mjs': [
-    machine(adding('randomUUID()'), "import { randomUUID } from 'node:crypto';"),
-    'divergence',
-  ],
+  'random.mjs': [machine(adding('random()'), 'const { random } = Math;')],
+  'early-random.mjs': [machine('sums = { id: Math.random() };'), 'divergence'],
+  'uuid.mjs': [machine(adding('randomUUID()'), "import { randomUUID } from 'node:crypto';")],
+  'package-uuid.mjs': [machine(adding('ids.next()'), "import ids from 'ids';")],
   'global.mjs': [machine(adding('++globalThis.count'), 'globalThis.count ??= 0;'), 'divergence'],
   'shared.mjs': [machine(adding('++shared.id'), 'const shared = { id: 0 };'), 'snapshot'],
   'imported.mjs': [
@@ -105,7 +105,10 @@ scaledTest(
       'initial.json': '{ "sum": 0 }',
       'package.json': JSON.stringify({ imports }),
       'tsconfig.json': JSON.stringify({ compilerOptions: { paths: { '@/*': ['./*'] } } }),
-      node_modules: { dependency: { 'index.js': '' } },
+      node_modules: {
+        dependency: { 'index.js': '' },
+        ids: { 'index.js': "exports.next = require('node:crypto').randomUUID;" },
+      },
     });
     const worker = new URL('../../../src/tools/cli/sim-module.js', import.meta.url);
     const pool = new SeedPool({ worker, jobs: 1, signal: new AbortController().signal });

@@ -12,7 +12,7 @@ import type { GroupId, Shard } from '../../../../machines/shards/configuration.j
 import type { ShardEffect } from '../../../../machines/shards/shard.js';
 import type { ActorBinding } from '../../../runtime/host/binding.js';
 import { type Publisher, PublishingWork } from './publishing-work.js';
-import { workingReplicaBinding } from './replica-node.js';
+import { type SnapshotChecks, workingReplicaBinding } from './replica-node.js';
 import { ShardMoveWatch } from './shard-move-watch.js';
 
 /** The plain data that a replica is spawned with. */
@@ -62,13 +62,12 @@ type CreateWithPublisher<S> = (shard: Shard, shards: number, publisher: S) => St
 
 /**
  * Creates the `BindingFactory` of a replica. If `newPublisher` is given, each incarnation gets
- * its own publisher, which is passed to the shards' state machines. For `selfCheck`, see
- * `ReplicaParts`.
+ * its own publisher, which is passed to the shards' state machines.
  */
 export function contentReplica<S extends Publisher | undefined = undefined>(
   createOne: CreateWithPublisher<S>,
   newPublisher: () => S = () => undefined as S,
-  selfCheck?: () => unknown,
+  checks?: SnapshotChecks,
 ): (input: unknown) => ActorBinding {
   return (input) => {
     const { gid, shards, mover, rsm } = input as ContentReplicaInput;
@@ -78,7 +77,7 @@ export function contentReplica<S extends Publisher | undefined = undefined>(
       const watcherCount = (): number | undefined => publisher?.watcherCount;
       if (gid === undefined) {
         const work = publisher && { work: new PublishingWork(undefined, publisher) };
-        return { machine: createOne(0, 1, publisher), selfCheck, watcherCount, ...work };
+        return { machine: createOne(0, 1, publisher), checks, watcherCount, ...work };
       }
       const create = (shard: Shard): StateMachine => createOne(shard, shards, publisher);
       const options = { gid, shards, sessionTtlMicros, create };
@@ -90,7 +89,7 @@ export function contentReplica<S extends Publisher | undefined = undefined>(
       const work = new Mover(machine, mover);
       return {
         machine,
-        selfCheck,
+        checks,
         watcherCount,
         work: publisher === undefined ? work : new PublishingWork(work, publisher),
       };

@@ -1,5 +1,6 @@
 /** Assembles a replica for a worker thread: a Raft node, its service and a state machine. */
 
+import type { MessagePort } from 'node:worker_threads';
 import { LogCache, RECENT_BYTES } from '../../../../actors/log-cache.js';
 import type { SnapshotTaken } from '../../../../actors/raft/inbox.js';
 import { entriesIn } from '../../../../actors/raft/records.js';
@@ -24,17 +25,32 @@ import { laterIn, SnapshotTaker } from './snapshot-taker.js';
 import { connectWakeUps } from './wake-ups.js';
 
 export const SELF_CHECK = 'check';
+/** Hands the channel to `SnapshotGate.connect`. */
+export const SNAPSHOT_GATE = 'gate';
+
+/** Delays snapshots that may lose state. The replica keeps its log meanwhile. */
+export interface SnapshotGate {
+  /** Called before each snapshot. After a refusal, it may be called again in every turn. */
+  allows(): boolean;
+  /** The gate calls `takeSnapshot` to retry a snapshot that it has refused. */
+  connect(port: MessagePort, takeSnapshot: () => void): void;
+}
+
+/** The checks of a state machine whose `snapshot` and `restore` are a user's code. */
+export interface SnapshotChecks {
+  readonly gate: SnapshotGate;
+  /** Answers `SELF_CHECK`, once all committed entries have been applied. */
+  sample(): unknown;
+  /** See `RsmHost.canSnapshot`. */
+  canSnapshotAtEnd(): boolean;
+}
 
 /** The parts that are created for each incarnation of a replica. */
 export interface ReplicaParts {
   readonly machine: StateMachine;
   /** Background work that the replica does while it is the leader. */
   readonly work?: LeaderWork;
-  /**
-   * Returns the reason why a snapshot would lose state, or null. It answers `SELF_CHECK`, once all
-   * committed entries have been applied.
-   */
-  readonly selfCheck?: (() => unknown) | undefined;
+  readonly checks?: SnapshotChecks | undefined;
   /** See `ReplicaMemory.watcherCount`. */
   readonly watcherCount?: () => number | undefined;
 }
@@ -65,7 +81,7 @@ export function workingReplicaBinding(
         appliedIndex: () => replicated.lastApplied,
         logBytes: () => log.sizeBytes,
       });
-      const { machine, selfCheck, watcherCount, ...work } = create(context, probe);
+      const { machine, checks, watcherCount, ...work } = create(context, probe);
       context.thread?.onShow(() => {
         const { lastApplied: appliedIndex, commandCount } = replicated;
         return { ...(machine.show?.() as object | undefined), appliedIndex, commandCount };
@@ -77,14 +93,14 @@ export function workingReplicaBinding(
         log,
         complete: (port: string, event: unknown) => context.complete(port, event),
         snapshot: (index, take) => {
-          if (taker.isTaking) return false;
+          if (taker.isTaking || checks?.gate.allows() === false) return false;
           probe?.snapshotStarted(index, context.thread?.now() ?? 0);
           return taker.take(index, take());
         },
         replay: { snapshotBytes, allowanceBytes: () => allowanceBytes, random: THREAD_LOOP.random },
         ...(clockWatch && { readClock: (now: number) => clockWatch.read(now) }),
         clusterVersion: context.thread?.clusterVersion,
-        canSnapshot: () => (selfCheck?.() ?? null) === null,
+        canSnapshot: () => checks?.canSnapshotAtEnd() ?? true,
         ...work,
       } satisfies RsmHost;
       const pace = {
@@ -115,7 +131,7 @@ export function workingReplicaBinding(
         if (logBytes <= logBytesMaxOn(share, snapshotBytes(), logBytes)) return;
         service.whenCurrent(() => service.takeSnapshot());
       };
-      serveChannels(context, { service, gauge, onDiskShare, selfCheck, ...work });
+      serveChannels(context, { service, gauge, onDiskShare, checks, ...work });
       return { log, snapshots, service };
     },
   };
@@ -129,19 +145,24 @@ interface ChannelParts extends Omit<ReplicaParts, 'machine'> {
 
 /**
  * Handles the messages on the replica's channels. A message subscribes to memory reports, reports
- * disk space, lists new addresses, carries a survey of the voters, or requests a check or a
- * snapshot.
+ * disk space, lists new addresses, carries a survey of the voters, connects the snapshot gate, or
+ * requests a sample or a snapshot.
  */
 function serveChannels(context: PortContext, parts: ChannelParts): void {
   const { thread } = context;
-  const { service, gauge, onDiskShare, selfCheck, work } = parts;
+  const { service, gauge, onDiskShare, checks, work } = parts;
+  const takeSnapshot = (): void => service.whenCurrent(() => service.takeSnapshot());
   thread?.onChannel((port) => {
-    port.on('message', (wanted) => {
+    port.on('message', function receive(wanted) {
+      if (wanted === SNAPSHOT_GATE) {
+        port.off('message', receive);
+        return checks?.gate.connect(port, () => thread.guard(takeSnapshot));
+      }
       if (wanted === WATCH_MEMORY) return gauge.watch(port);
       if (wanted?.type === 'diskShare') return thread.guard(() => onDiskShare(wanted));
       if (wanted === SELF_CHECK) {
         const answer = (): void => {
-          port.postMessage(selfCheck?.());
+          port.postMessage(checks?.sample());
           port.close();
         };
         return thread.guard(() => service.whenCurrent(answer));
@@ -149,7 +170,7 @@ function serveChannels(context: PortContext, parts: ChannelParts): void {
       thread.guard(() => {
         if (Array.isArray(wanted)) work?.readdress?.(wanted);
         else if (wanted?.type === 'votersSurveyed') context.complete('survey', wanted);
-        else service.whenCurrent(() => service.takeSnapshot());
+        else takeSnapshot();
       });
       port.close();
     });
