@@ -6,7 +6,7 @@
  *     conclave sim examples/checkout.ts
  *     conclave playground examples/checkout.ts
  *
- * To break it, make the idempotency key `crypto.randomUUID()`, or add `lossy: true`.
+ * To break it, let `onError` return to `holding`, or add `lossy: true`.
  */
 import { defineSystem, keyOf, peer, sender, senderOf } from 'conclave/system';
 import { assign, fromPromise, sendTo, setup } from 'xstate';
@@ -36,15 +36,14 @@ const stock = setup({
   },
 });
 
-type Payment = { idempotencyKey: string; count: number };
-
 const order = setup({
   types: {
     context: {} as { count: number; caller: string },
     events: {} as { type: 'order'; count: number } | { type: 'pay' | 'held' | 'notHeld' },
   },
-  // Call your payment provider here. It charges once for each key, and repeats its first result.
-  actors: { charge: fromPromise<'paid' | 'declined', Payment>(async () => 'paid') },
+  // Call your payment provider here, and pass it `idempotencyKeyOf(self)`. The provider charges
+  // once for each key, and repeats its first result.
+  actors: { charge: fromPromise<'paid' | 'declined', { count: number }>(async () => 'paid') },
   actions: {
     noteCaller: assign({ caller: ({ event }) => senderOf(event) }),
     reply: sendTo(
@@ -80,16 +79,17 @@ const order = setup({
     charging: {
       invoke: {
         src: 'charge',
-        input: ({ context, self }) => ({ idempotencyKey: keyOf(self), count: context.count }),
+        input: ({ context }) => ({ count: context.count }),
+        // Each entry into this state is a new payment, so only a decline allows another `pay`.
         onDone: [
           { guard: ({ event }) => event.output === 'paid', target: 'paid' },
-          { target: 'released', actions: { type: 'reply', params: 'declined' } },
+          { target: 'holding', actions: { type: 'reply', params: 'declined' } },
         ],
-        // The card may have been charged, so the order keeps its hold and asks again.
-        onError: 'retrying',
+        // All attempts have failed, but the card may have been charged. A person must check that.
+        onError: { target: 'unconfirmed', actions: { type: 'reply', params: 'unconfirmed' } },
       },
     },
-    retrying: { after: { 1000: 'charging' } },
+    unconfirmed: { type: 'final' },
     released: {
       type: 'final',
       entry: sendTo(peer('stock'), ({ context }) => ({ type: 'release', count: context.count })),
@@ -101,23 +101,33 @@ const order = setup({
 
 export default defineSystem({
   actors: { stock: { machine: stock, persist: true } },
-  families: { order: { machine: order, persist: true } },
+  families: { order: { machine: order, persist: true, retries: { charge: { maxAttempts: 2 } } } },
   requests: {
     order: {
       keys: ['A', 'B'],
-      events: [{ type: 'order', count: 1 }, { type: 'order', count: 2 }, 'pay'],
+      events: [
+        { send: { type: 'order', count: 1 }, as: 'ask' },
+        { send: { type: 'order', count: 2 }, as: 'ask' },
+        { send: 'pay', as: 'ask', times: 2 },
+      ],
     },
   },
   // The payment provider's records: the result for each key, and the items charged to each order.
-  memory: () => ({ results: {} as Record<string, string>, charged: {} as Record<string, number> }),
+  memory: () => ({
+    results: new Map<string, 'paid' | 'declined'>(),
+    charged: { A: 0, B: 0 } as Record<string, number>,
+    declined: new Set<string>(),
+  }),
   stubs: {
-    charge: ({ input: { idempotencyKey, count }, actor, memory: { results, charged }, choose }) => {
-      if (results[idempotencyKey]) return results[idempotencyKey];
-      const outcome = choose(['paid', 'declined', 'charged but timed out']);
-      results[idempotencyKey] = outcome === 'declined' ? 'declined' : 'paid';
-      if (outcome !== 'declined') charged[keyOf(actor)] = (charged[keyOf(actor)] ?? 0) + count;
-      if (outcome === 'charged but timed out') throw new Error('timeout');
-      return outcome;
+    charge: ({ input, idempotencyKey, actor, memory: { results, charged, declined }, choose }) => {
+      if (!results.has(idempotencyKey)) {
+        const result = choose(['paid', 'declined']);
+        results.set(idempotencyKey, result);
+        if (result === 'paid') charged[keyOf(actor)] = (charged[keyOf(actor)] ?? 0) + input.count;
+        else declined.add(keyOf(actor));
+      }
+      if (choose(['answers', 'times out']) === 'times out') throw new Error('timeout');
+      return results.get(idempotencyKey);
     },
   },
   invariant: (_, { families, memory: { charged } }) => {
@@ -126,9 +136,17 @@ export default defineSystem({
     }
     return sum(Object.values(charged)) <= ITEMS || 'oversold';
   },
-  eventually: ({ stock }, { memory: { charged } }) =>
-    ITEMS - stock.context.left <= sum(Object.values(charged)) || 'a hold is unpaid',
+  eventually: ({ stock }, { families }) => {
+    const sold = [...families.order.values()].filter(
+      (it) => it.matches('paid') || it.matches('unconfirmed'),
+    );
+    return (
+      ITEMS - stock.context.left === sum(sold.map((it) => it.context.count)) || 'a hold is unpaid'
+    );
+  },
   sometimes: {
-    'both orders are paid': (_, { memory }) => Object.keys(memory.charged).length === 2,
+    'both orders are paid': (_, { memory }) => Object.values(memory.charged).every((it) => it > 0),
+    'paid after a decline': (_, { families, memory }) =>
+      memory.declined.has('A') && families.order.get('A')?.matches('paid'),
   },
 });

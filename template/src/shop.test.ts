@@ -4,7 +4,7 @@ import { testSystem } from 'conclave/testing';
 import shop from './shop.js';
 
 test('an order expires after 15 minutes, unless it is paid', async () => {
-  const system = testSystem(shop, { stubs: { charge: async ({ input }) => input.cents } });
+  const system = testSystem(shop);
   const orders = system.families.order;
   await orders.get('A').send({ type: 'add', cents: 300 });
   await orders.get('B').send({ type: 'add', cents: 500 });

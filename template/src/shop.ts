@@ -1,18 +1,22 @@
 // The system: an actor for each order. The server, the test and the search all run this file.
-import { defineSystem, keyOf } from 'conclave/system';
+import { defineSystem, idempotencyKeyOf, keyOf } from 'conclave/system';
 import { assign, fromPromise, setup } from 'xstate';
 
 export type OrderEvent = { type: 'add'; cents: number } | { type: 'pay' };
+type Payment = { id: string; cents: number; isDeclined: boolean };
 
-// Call your payment provider here. A restart repeats the call, so pass `id` as an idempotency key.
-const charge = fromPromise<number, { id: string; cents: number }>(async ({ input }) => input.cents);
+// Call your payment provider here. A restart or a retry repeats this call with the same key, so the
+// provider charges once.
+const charge = fromPromise<Payment, { cents: number }>(async ({ input, self }) => {
+  return { id: idempotencyKeyOf(self), cents: input.cents, isDeclined: false };
+});
 
 const order = setup({
-  types: { context: {} as { id: string; total: number; paid: number }, events: {} as OrderEvent },
+  types: { context: {} as { total: number; paid: number }, events: {} as OrderEvent },
   actors: { charge },
 }).createMachine({
   id: 'order',
-  context: ({ self }) => ({ id: keyOf(self), total: 0, paid: 0 }),
+  context: { total: 0, paid: 0 },
   initial: 'open',
   states: {
     open: {
@@ -26,34 +30,54 @@ const order = setup({
     charging: {
       invoke: {
         src: 'charge',
-        input: ({ context }) => ({ id: context.id, cents: context.total }),
-        onDone: { target: 'paid', actions: assign({ paid: ({ event }) => event.output }) },
-        onError: 'open',
+        input: ({ context }) => ({ cents: context.total }),
+        // Each entry into this state is a new payment, so only a decline allows another `pay`.
+        onDone: [
+          { guard: ({ event }) => event.output.isDeclined, target: 'open' },
+          { target: 'paid', actions: assign({ paid: ({ event }) => event.output.cents }) },
+        ],
+        // All attempts have failed, but the card may have been charged. A person must check that.
+        onError: 'unconfirmed',
       },
     },
+    unconfirmed: {},
     paid: { type: 'final' },
     expired: { type: 'final' },
   },
 });
 
 export default defineSystem({
-  families: { order: { machine: order, persist: true } },
+  families: { order: { machine: order, persist: true, retries: { charge: { maxAttempts: 2 } } } },
   // The search sends these events, in any order.
   requests: {
-    order: { keys: ['A', 'B'], events: [{ send: { type: 'add', cents: 300 }, times: 2 }, 'pay'] },
+    order: {
+      keys: ['A'],
+      events: [
+        { send: { type: 'add', cents: 300 }, times: 2 },
+        { send: 'pay', times: 2 },
+      ],
+    },
   },
+  // The provider's records: its payments, by their idempotency keys.
+  memory: () => new Map<string, Payment & { order: string }>(),
   // The search and the tests check this after every step.
-  invariant: (_, { families }) => {
+  invariant: (_, { families, memory: payments }) => {
     for (const [id, { context, value }] of families.order) {
+      const charges = [...payments.values()].filter((it) => it.order === id && !it.isDeclined);
+      if (charges.length > 1) return `${id} was charged twice`;
       if (value === 'paid' && context.paid !== context.total) return `${id} paid the wrong amount`;
     }
     return true;
   },
   // These replace the invokes. The search tries each option of `choose`; a test takes the first.
   stubs: {
-    charge: ({ input, choose }) => {
-      if (choose(['accepted', 'declined']) === 'declined') throw new Error('the card was declined');
-      return input.cents;
+    charge: ({ input: { cents }, idempotencyKey: id, actor, memory: payments, choose }) => {
+      if (!payments.has(id)) {
+        const isDeclined = choose(['accepts', 'declines']) === 'declines';
+        payments.set(id, { id, cents, isDeclined, order: keyOf(actor) });
+      }
+      if (choose(['answers', 'times out']) === 'times out') throw new Error('no answer');
+      return payments.get(id);
     },
   },
 });

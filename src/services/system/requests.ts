@@ -16,7 +16,15 @@ import { encodeMessage } from './messaging/messages.js';
 export type SystemRequest =
   | string
   | AnyEventObject
-  | { readonly send: string | AnyEventObject; readonly times?: number };
+  | ({ readonly send: string | AnyEventObject } & RequestOptions);
+
+interface RequestOptions {
+  readonly times?: number;
+  /** By default, the search tries both calls if the step reads its sender. */
+  readonly as?: 'send' | 'ask';
+  /** With false, the request creates no member, as for a call. */
+  readonly create?: boolean;
+}
 
 /**
  * The requests of each actor and family. The member of each key may get each of the events.
@@ -42,6 +50,9 @@ export interface ListedRequest {
   readonly event: AnyEventObject;
   /** How often one run may send the request. Without a limit, this is `Infinity`. */
   readonly times: number;
+  /** Undefined if the application may use either call. */
+  readonly as: RequestOptions['as'] | undefined;
+  readonly mayCreate: boolean;
 }
 
 interface RequestingSystem {
@@ -50,6 +61,7 @@ interface RequestingSystem {
   readonly requests?: SystemRequests;
 }
 
+const REQUEST_FIELDS = { send: undefined, times: 'number', as: 'string', create: 'boolean' };
 const FAMILY_FIELDS = { keys: undefined, events: undefined };
 
 /** Lists the requests by name, then by key, then by event. Throws `USAGE` for a malformed one. */
@@ -87,11 +99,11 @@ function requestsOfFamily(name: string, entry: unknown): ListedRequest[] {
   });
 }
 
-function parse(request: unknown, where: string): Pick<ListedRequest, 'event' | 'times'> {
+function parse(request: unknown, where: string): Omit<ListedRequest, 'name' | 'address'> {
   const fields = Object(request);
   const isWrapped = 'send' in fields && !('type' in fields);
-  if (isWrapped) checkFields(`a request of ${where}`, fields, { send: undefined, times: 'number' });
-  const { send, times = Infinity } = isWrapped ? fields : { send: request };
+  if (isWrapped) checkFields(`a request of ${where}`, fields, REQUEST_FIELDS);
+  const { send, times = Infinity, as, create = true } = isWrapped ? fields : { send: request };
   const event = typeof send === 'string' ? { type: send } : send;
   if (typeof event?.type !== 'string') {
     const forms = "'pay', { type: 'add', name: 'tea' } or { send: 'pay', times: 1 }";
@@ -100,10 +112,13 @@ function parse(request: unknown, where: string): Pick<ListedRequest, 'event' | '
   if (times !== Infinity && !(Number.isInteger(times) && times >= 1)) {
     throw usage(`'times' of '${event.type}' in ${where} must be a whole number of 1 or more`);
   }
+  if (as !== undefined && as !== 'send' && as !== 'ask') {
+    throw usage(`'as' of '${event.type}' in ${where} must be 'send' or 'ask'`);
+  }
   try {
     encodeMessage('event', event);
   } catch (error) {
     throw usage(`${where}: ${messageOf(error)}`);
   }
-  return { event, times };
+  return { event, times, as, mayCreate: create };
 }

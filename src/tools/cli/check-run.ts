@@ -39,6 +39,7 @@ export async function runCheck({ operands, values, output }: CheckInvocation): P
   let history: readonly Operation[];
   try {
     history = readHistory(file, model, await loadEncoding(values.encoding));
+    assertCheckable(file, history, model);
   } catch (error) {
     // Exit with 2, because 1 means that the history is not linearizable.
     output.fail(error);
@@ -66,6 +67,16 @@ export async function runCheck({ operands, values, output }: CheckInvocation): P
     output.note(`wrote ${values.html}`);
   }
   return EXIT_CODES[result.verdict];
+}
+
+/** A history without a known result fits every model, so its verdict would mean nothing. */
+function assertCheckable(file: string, history: readonly Operation[], model: Model<never>): void {
+  const isKnown = (it: Operation): boolean =>
+    !['nothing', 'unknown'].includes(outcomeIn(model, it));
+  if (history.some(isKnown)) return;
+  const problem = history.length === 0 ? 'it is empty' : 'every call failed or has no known result';
+  const remedy = 'check that the clients reach the store, and that they record their calls';
+  throw usage(`the history '${file}' has nothing to check, because ${problem}; ${remedy}`);
 }
 
 function readHistory(file: string, model: Model<never>, encoding?: Encoding): Operation[] {

@@ -1,5 +1,5 @@
 /** The second phase of `conclave sim FILE`: the exhaustive search, and the replay of its paths. */
-import { usage } from '../../runtime/support/errors.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { ACTIVE_RUNS, type Counters, FACTS } from '../system-sim/coverage.js';
 import { type Exploration, NOTHING_EXPLORED } from '../system-sim/exhaustive/exploration.js';
 import { isRefusal, REPLAY_SEED } from '../system-sim/exhaustive/path.js';
@@ -81,6 +81,10 @@ export class ExhaustivePhase {
     };
     const conditions = this.#search.conditions.filter((it) => !counters[FACTS.sometimes + it]);
     const result = await this.#explore({ budget: this.#budget, conditions }, onProgress);
+    if (result.end === 'hidden') {
+      this.verdict = undefined;
+      throw new ConclaveError('APP', `the search has failed: ${result.reason}`);
+    }
     this.finding = await this.#explain(result);
     // The search's thread has confirmed the path, but its module may have kept state.
     if (result.path !== undefined && this.finding === undefined) {

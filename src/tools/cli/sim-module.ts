@@ -29,10 +29,12 @@ import { searchScenario } from '../system-sim/scenario.js';
 import { escapeMessage } from './control-characters.js';
 import { ActivityBoard } from './loop-watchdog.js';
 import { loadSystem } from './sim-load.js';
+import { installSandbox } from './sim-sandbox.js';
 import { type SystemSearch, searchOf } from './sim-system.js';
 import runSeed, { type ExploreTask, type SeedOutcome, type SeedTask } from './sim-worker.js';
 
 redirectOutput();
+if (!isMainThread) installSandbox(onForbiddenIo);
 
 /** The exhaustive search reports its progress at most this often, apart from each new bound. */
 const PROGRESS_MS = 100;
@@ -60,8 +62,8 @@ const SCENARIO_FIELDS: NamesOf<Scenario> = {
 };
 
 const scenarios = new Map<string, Promise<Scenario>>();
-/** The first rejection of an action's promise on this thread. */
-let rejection: string | undefined;
+/** The first problem on this thread that its run may not have seen, such as a rejection. */
+let lateProblem: string | undefined;
 /** The board of the seed that this thread is running. */
 let board: ActivityBoard | undefined;
 
@@ -207,13 +209,18 @@ function checkOptionsExports(module: UserModule, fields: readonly string[]): voi
 }
 
 function onRejection(problem: string): void {
-  rejection ??= problem;
+  lateProblem ??= `${problem}; catch the error in the action`;
+}
+
+function onForbiddenIo({ message, stack = '' }: Error): void {
+  const place = locate(stack);
+  lateProblem ??= place === undefined ? message : `${message} (${place})`;
 }
 
 /** A run is synchronous, so the promises of its actions settle only afterwards. */
-async function throwIfRejected(): Promise<void> {
+async function throwLateProblem(): Promise<void> {
   await nextTurn();
-  if (rejection !== undefined) throw new Error(`${rejection}; catch the error in the action`);
+  if (lateProblem !== undefined) throw new Error(lateProblem);
 }
 
 /** The worker's entry point. The task's `scenario` is the path of the module. */
@@ -239,7 +246,7 @@ async function exploreModule(
   try {
     const tools = { reads, locate, watched, onRejection, onProgress };
     const result = explore(requireSystem(module), { ...options, ...tools });
-    if (result.path === undefined) await throwIfRejected();
+    if (result.path === undefined) await throwLateProblem();
     return result;
   } finally {
     await flushOutput();
@@ -259,7 +266,7 @@ async function runModuleSeed({ activity, from, ...task }: SeedTask): Promise<See
     const nodes = task.nodes ?? defaultNodesOf(scenario, task.seed);
     board = activity && new ActivityBoard(activity);
     const outcome = runSeed({ ...task, nodes }, undefined, scenario);
-    if (outcome.result.failure === undefined) await throwIfRejected();
+    if (outcome.result.failure === undefined) await throwLateProblem();
     return outcome;
   } finally {
     await flushOutput();

@@ -178,7 +178,7 @@ export function summaryOf(
     cutShort: cut
       ? `Runs were cut short: ${plural(cut, 'long run')} reached the limit of ${limit}.`
       : undefined,
-    caveat: caveatOf(search, counters),
+    caveat: caveatOf(search),
     warnings: [...warningsOf(search, counters), ...(hasFailed ? [] : uncheckedCalls(counters))],
     unmet: hasFailed ? [] : unmetGoals(counters),
   };
@@ -237,10 +237,9 @@ function deploysOf(counters: Counters): Pick<SearchSummary, 'deploys'> {
   return { deploys: { count, from, neverFrom } };
 }
 
-function caveatOf({ checks }: SystemSearch, counters: Counters): string | undefined {
-  if (checks.length === 0) return "The module has no checks; add 'invariant' or 'eventually'.";
-  if (subjectsOf(counters, 'falsyResult').length === 0) return undefined;
-  return "'eventually' returned undefined, null or 0, which passes; return false to fail.";
+function caveatOf({ checks }: SystemSearch): string | undefined {
+  if (checks.length > 0) return undefined;
+  return "The module has no checks; add 'invariant' or 'eventually'.";
 }
 
 function warningsOf(search: SystemSearch, counters: Counters): string[] {

@@ -36,6 +36,10 @@ const USER_LIMIT = "no move is made from a state that fails 'within'";
 const QUEUE_LIMIT =
   'an actor gets no request or timeout while one of its queues holds two equal messages';
 
+const ASKER_LIMIT =
+  'an actor stores the sender of an ask, and all repetitions of a request have one sender; ' +
+  "list it twice with 'times: 1' to get two";
+
 const LONG_JUMP = `${JUMP_MICROS.long / DAY_MICROS} days`;
 
 /** The field `exhaustive` of `--json`. */
@@ -72,6 +76,7 @@ export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
     ...(result.hasWithin ? [USER_LIMIT] : []),
     ...(result.hasLimitedOrphans ? [limit] : []),
     ...(result.hasLimitedQueues ? [QUEUE_LIMIT] : []),
+    ...(result.hasStoredAsker ? [ASKER_LIMIT] : []),
   ];
   const known = {
     states: result.visited,

@@ -33,6 +33,7 @@ import { loadTree } from '../../services/durable/xstate/record.js';
 import { showState } from '../replicated-sim/values.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { Simulation } from '../sim/simulation.js';
+import { actionStubsOf } from '../sim/user-steps.js';
 import { hasBackpressure } from './backpressure.js';
 import { type ClientWorld, SimClient } from './sim-client.js';
 import { SimProcess } from './sim-process.js';
@@ -146,7 +147,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   constructor(world: World, workflow: Workflow, wrapPorts = (ports: HostPorts) => ports) {
     this.sim = world.sim;
     this.random = world.random;
-    this.clock = new VirtualClock(world.sim, world.sim.stream('workflow'));
+    const actions = actionStubsOf(Object.values(workflow.machines), workflow.stubs);
+    this.clock = new VirtualClock(world.sim, world.sim.stream('workflow'), actions);
     // The simulator causes the crashes itself, so they must not exhaust any attempts.
     this.settings = { ...settingsOf(workflow), maxAttempts: ATTEMPTS_MAX };
     this.stubs = workflow.stubs ?? {};

@@ -1,4 +1,6 @@
 /** One incarnation of a simulated process: the real host, with simulated ports and stubbed jobs. */
+
+import type { AnyEventObject } from 'xstate';
 import type { Prng } from '../../runtime/random/prng.js';
 import { hasCode, messageOf } from '../../runtime/support/errors.js';
 import type { EventLoop } from '../../runtime/support/event-loop.js';
@@ -7,6 +9,7 @@ import { Host } from '../../services/durable/host/host.js';
 import type { HostPorts, HostSettings } from '../../services/durable/ports.js';
 import { show } from '../replicated-sim/values.js';
 import type { Simulation } from '../sim/simulation.js';
+import { inSandbox } from '../sim/user-steps.js';
 import type { SimStore } from './sim-store.js';
 import type { VirtualClock } from './virtual-clock.js';
 import type { Stub } from './workflow.js';
@@ -180,12 +183,11 @@ export class SimProcess {
     );
     const delayMs = world.random.exponential(PROMISE_MS);
     try {
-      const output = stub({
-        input,
-        idempotencyKey,
-        random: world.clock.random,
-        sendBack: (event, afterMs = 0) => later(afterMs, () => job.sendBack(event)),
-      });
+      const sendBack = (event: AnyEventObject, afterMs = 0): void => {
+        later(afterMs, () => job.sendBack(event));
+      };
+      const tools = { input, idempotencyKey, random: world.clock.random, sendBack };
+      const output = inSandbox(undefined, () => stub(tools));
       if (output instanceof Promise) {
         output.catch(() => {});
         const problem = `the stub '${key}' returned a promise, which cannot run in virtual time`;

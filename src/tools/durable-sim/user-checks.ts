@@ -4,6 +4,7 @@ import { idOf, machineOf } from '../../../actors/durable/protocol.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { changesOf, failedCondition } from '../replicated-sim/fingerprint.js';
 import { runCheck } from '../sim/run-check.js';
+import { inSandbox } from '../sim/user-steps.js';
 import type { Check, SimulatedInstance } from './workflow.js';
 
 /** A failed check shows the states of this many instances. */
@@ -17,7 +18,7 @@ export type Fingerprint = (check: Check, instances: Instances) => string;
 export function problemOf(name: string, check: Check, instances: Instances): string | undefined {
   return runCheck(
     name,
-    () => check(instances),
+    () => inSandbox(undefined, () => check(instances)),
     () => summaryOf(instances),
   );
 }

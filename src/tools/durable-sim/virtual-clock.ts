@@ -3,11 +3,18 @@
  * the periods in which only heartbeats would happen.
  */
 import type { Prng } from '../../runtime/random/prng.js';
+import {
+  type ActionInterceptor,
+  withActionInterceptor,
+} from '../../runtime/xstate/plain-action.js';
 import { fakeGlobals } from '../replicated-sim/fake-globals.js';
 import type { Simulation } from '../sim/simulation.js';
+import { inSandbox } from '../sim/user-steps.js';
 
 /** Every run starts on 1 January 2030. */
 const START_MICROS = 1_893_456_000_000_000;
+
+const STEP = { what: 'a step' };
 
 interface Alarm {
   readonly atMicros: number;
@@ -20,13 +27,16 @@ export class VirtualClock {
   readonly #alarms = new Set<Alarm>();
   /** Returns a number from 0 up to 1. */
   readonly random: () => number;
-  /** Runs user code with the virtual `Date` and a seeded `Math.random`. */
+  /** Runs user code with the virtual `Date`, a seeded `Math.random` and the actions' stubs. */
   readonly enter: <T>(run: () => T) => T;
 
-  constructor(sim: Simulation, random: Prng) {
+  constructor(sim: Simulation, random: Prng, actions: ActionInterceptor) {
     this.#sim = sim;
     this.random = () => random.uint32() / 2 ** 32;
-    this.enter = fakeGlobals(() => Math.floor(this.nowMicros / 1000), this.random);
+    const withGlobals = fakeGlobals(() => Math.floor(this.nowMicros / 1000), this.random);
+    this.enter = (run) => {
+      return withActionInterceptor(actions, () => inSandbox(STEP, () => withGlobals(run)));
+    };
   }
 
   get nowMicros(): number {

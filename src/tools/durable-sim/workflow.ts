@@ -21,7 +21,10 @@ import type { MachineOptions, Machines } from '../../services/durable/options.js
  */
 export interface Workflow<M extends Machines = Machines>
   extends Omit<MachineOptions<M>, 'onError' | 'migrate'> {
-  /** Replaces each promise, callback and observable, by the name of its logic or by its id. */
+  /**
+   * Replaces each promise, callback and observable, by the name of its logic or by its id. It may
+   * also replace a plain action, by its name.
+   */
   readonly stubs?: Readonly<Record<string, Stub>>;
   /** Describes the calls. Default: ten instances of each machine receive random events. */
   workload?(tools: WorkloadTools<M>): void;

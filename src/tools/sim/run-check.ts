@@ -17,3 +17,14 @@ export function runCheck(
     return messageOf(error);
   }
 }
+
+/** Only true meets a goal. Returns a value that `runCheck` interprets accordingly. */
+export function goalResult(name: string, result: unknown): unknown {
+  const isProblem = result instanceof Promise || result instanceof Error;
+  if (typeof result === 'boolean' || isProblem || (typeof result === 'string' && result !== '')) {
+    return result;
+  }
+  const kind = Array.isArray(result) ? 'an array' : `a value of type ${typeof result}`;
+  const text = Object(result) === result ? kind : result === '' ? "''" : String(result);
+  return `${name} returned ${text}, and only true meets it`;
+}

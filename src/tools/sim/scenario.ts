@@ -172,6 +172,8 @@ export interface ScenarioRun {
   data?(): readonly DataRow[];
   /** Returns statistics of the run, such as the number of completed operations. */
   counters?(): Readonly<Record<string, number>>;
+  /** @internal Replaces the trace hash in the check that a seed is deterministic. */
+  stepHash?(): string;
 }
 
 /**

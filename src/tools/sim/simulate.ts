@@ -46,6 +46,8 @@ export interface SimulationResult {
   readonly violations: readonly Violation[];
   /** 16 hexadecimal digits. The same seed and options give the same hash on any machine. */
   readonly traceHash: string;
+  /** @internal See `ScenarioRun.stepHash`. */
+  readonly stepHash?: string;
   /** The virtual time that elapsed. */
   readonly simMicros: Micros;
   /** The number of events handled. */
@@ -88,6 +90,7 @@ export function simulate(options: SimulateOptions): SimulationResult {
     durationMicros: prepared.durationMicros,
     violations: sim.violations,
     traceHash: sim.traceHash(),
+    ...(run.stepHash && { stepHash: run.stepHash() }),
     simMicros: sim.now,
     steps: sim.kernel.steps,
     faults: phases.faults,

@@ -15,10 +15,19 @@ export function simulateVerified(options: SimulateOptions): SimulationResult {
   const result = simulate(options);
   const isSampled = BigInt(result.seed) % BigInt(VERIFIED_SHARE) === 0n;
   if (result.violations.length === 0 && !isSampled) return result;
-  const { traceHash } = simulate(options);
-  if (traceHash === result.traceHash) return result;
-  const detail = `one seed gave the trace hashes ${result.traceHash} and ${traceHash}`;
+  const detail = differenceOf(result, simulate(options));
+  if (detail === undefined) return result;
   const { steps, simMicros } = result;
   const violation = { invariant: 'determinism', detail, step: steps, atMicros: simMicros };
   return { ...result, violations: [violation] };
+}
+
+function differenceOf(first: SimulationResult, second: SimulationResult): string | undefined {
+  if (first.traceHash === second.traceHash) return undefined;
+  if (first.stepHash === undefined) {
+    return `one seed gave the trace hashes ${first.traceHash} and ${second.traceHash}`;
+  }
+  const [before, after] = [first, second].map(({ violations }) => violations[0]?.invariant);
+  if (first.stepHash !== second.stepHash) return 'one seed took other transitions in a second run';
+  return before === after ? undefined : 'one seed had another result in a second run';
 }

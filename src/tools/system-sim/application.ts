@@ -1,15 +1,15 @@
 /**
- * The application of a simulated system, which sends requests and receives their replies. Each
- * request is an `ask`. No fault affects it, because it enters its receiver's mailbox at once.
+ * The application of a simulated system, which sends requests and receives their replies. No
+ * fault affects a request, because it enters its receiver's mailbox at once.
  */
-import type { AnyEventObject } from 'xstate';
-import type { Address, Outgoing } from '../../../actors/ports.js';
+import type { Outgoing } from '../../../actors/ports.js';
 import {
   APPLICATION,
   outgoing,
   type SystemNames,
 } from '../../services/system/messaging/addresses.js';
 import { encodeMessage } from '../../services/system/messaging/messages.js';
+import type { ListedRequest } from '../../services/system/requests.js';
 import { simulatedNames } from './families.js';
 import { narrateArrival } from './story.js';
 import type { SystemRun } from './system-run.js';
@@ -27,17 +27,24 @@ export class Application {
   }
 
   /**
-   * Sends a request now, to a receiver that must be up. Its sender is `application#NUMBER`. By
-   * default, each request has a new number. A number may also be used again.
+   * Sends a request now, to a receiver that must be up. The sender of a `send` is `application`,
+   * and that of an `ask` is `application#NUMBER`. By default, each request has a new number.
    */
   request(
-    { address, event }: { readonly address: Address; readonly event: AnyEventObject },
+    {
+      address,
+      event,
+      as,
+      mayCreate,
+    }: Pick<ListedRequest, 'address' | 'event' | 'as' | 'mayCreate'>,
     number = ++this.#requestCount,
   ): void {
     const { sim, coverage } = this.#run;
     const route = { from: APPLICATION, to: address };
+    const options = { isStrict: false, mayCreate };
+    const body = encodeMessage(as === 'send' ? 'awaited' : 'event', event, options);
     const message: Outgoing = {
-      ...outgoing(this.#names, route, encodeMessage('event', event)),
+      ...outgoing(this.#names, route, body),
       rpc: 'request',
       correlation: number,
     };

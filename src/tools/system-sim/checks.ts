@@ -5,7 +5,7 @@ import type { Address } from '../../../actors/ports.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { SystemCheck } from '../../services/system/define.js';
 import { keyOf } from '../../services/system/messaging/peers.js';
-import { runCheck } from '../sim/run-check.js';
+import { goalResult, runCheck } from '../sim/run-check.js';
 import type { WithGlobals } from './clock.js';
 import { isCode } from './coverage.js';
 import { actorOf } from './families.js';
@@ -76,8 +76,7 @@ export class Checks {
     return runCheck(name, () => {
       try {
         const result = this.#call(name, check);
-        if (name === 'eventually' && !result && result !== false)
-          coverage.note('falsyResult', name);
+        if (name === 'eventually') return goalResult(name, result);
         if (Array.isArray(result)) coverage.note('arrayResult', name);
         return result;
       } catch (error) {

@@ -38,8 +38,6 @@ export const FACTS = {
   unknownState: 'unknown state: ',
   unknownTag: 'unknown tag: ',
   unknownEvent: 'unknown event: ',
-  /** The subject is a check that has passed with undefined, null or 0. */
-  falsyResult: 'falsy result: ',
   /** The subject is a function of the user that has returned a function or a generator. */
   unusedCode: 'returned code: ',
   /** The subject is a check that has passed with an array. */

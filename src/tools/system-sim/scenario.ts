@@ -89,11 +89,16 @@ function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Sc
       link: { ...PLAIN_LINK, delay: { kind: 'uniform', minMicros: 0, maxMicros: 2000 } },
     },
     watchdogs: { simMicros: Infinity },
-    start: (world) => ({
-      ...start(world),
-      faults: { actors: names, network: names, classes: [] },
-      livenessMicros: DELAY_MICROS_MAX,
-    }),
+    start: (world) => {
+      const goal = start(world);
+      return {
+        ...goal,
+        faults: { actors: names, network: names, classes: [] },
+        livenessMicros: DELAY_MICROS_MAX,
+        // A package may keep a pool of random bytes, so that ids differ between two runs.
+        stepHash: () => goal.simulated.transitionHash,
+      };
+    },
   };
 }
 

@@ -13,7 +13,7 @@ import { loadMembers, type StoredMembers } from '../../services/system/families/
 import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import type { SystemNames } from '../../services/system/messaging/addresses.js';
-import type { Step } from '../../services/system/stepping/stepper.js';
+import type { Effect, Step } from '../../services/system/stepping/stepper.js';
 import { decodeRecord, readRecord } from '../../services/system/storage/records.js';
 import { type Row, WriteReader } from '../../services/system/storage/rows.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
@@ -29,6 +29,7 @@ import { ReliableQueues } from './reliable-queues.js';
 import { narrateLosses } from './story.js';
 import { Stubs } from './stubs.js';
 import { rejectionReporter, type SystemRun } from './system-run.js';
+import { transitionsOf } from './vocabulary.js';
 import { causeText, eventName, stateText, valueText } from './words.js';
 
 /** `instance` is the name of an actor, or the address of a member. */
@@ -91,6 +92,11 @@ export class SimulatedSystem {
     return this.checks.copies.work + this.#storedBytes;
   }
 
+  /** A hash of the transitions that the actors have taken, without any values. */
+  get transitionHash(): string {
+    return this.#run.transitions.digest();
+  }
+
   /** Runs the invariant and the conditions of `sometimes` between two steps. */
   check(): void {
     this.#check();
@@ -120,6 +126,7 @@ export class SimulatedSystem {
     const noteLosses = narrateLosses(this.#run, name, spec, () => this.#isReplaced);
     const onStep = (instance: Address, step: Observation): void => {
       noteLosses(instance, step);
+      this.#run.transitions.foldString(`${name} ${transitionsOf(step.effects as Effect[])}`);
       this.#watchStep?.(instance, step);
       this.#run.coverage.noteStep(step);
       this.linearizability?.onStep(instance, step, spec);
@@ -216,6 +223,7 @@ export class SimulatedSystem {
       monotonicMs: () => sim.now / 1000,
       unixMs: () => EPOCH_MS + sim.now / 1000,
       isClosing: () => false,
+      newInvokeKey: (name) => run.newInvokeKey(name),
       onDeployed: this.#deploy && (() => this.#deploy?.pending.delete(context.name)),
       log: (name, ...values) => sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),
       onMicrostep: (event, transitions) => run.coverage.noteEvent(event.type, transitions),
@@ -272,7 +280,7 @@ export class SimulatedSystem {
       ? `the step of '${name}' for '${eventName(event.type)}'`
       : `the start of '${name}'`;
     try {
-      const step = run.watched(activity, advance);
+      const step = run.watched(activity, () => run.step(activity, advance));
       this.queues.noteStep(name, event, step[1]);
       return step;
     } catch (error) {

@@ -12,6 +12,7 @@ export interface StubWorld {
   readonly random: Pick<Prng, 'uint32'>;
   /** Returns the position of the option that `choose` takes. By default, `random` selects it. */
   pick?(count: number): number | undefined;
+  onKeyRead?(): void;
   /** The caller waits for a promise that the stub returns. */
   readonly awaitsPromise?: boolean;
 }
@@ -55,6 +56,7 @@ export class StubCall {
   /** The exhaustive search runs one call many times, so each run gets its own input. */
   run(world: StubWorld, tools: CallbackTools): unknown {
     this.chosen = [];
+    const { key = '' } = this.#invoke;
     const output = this.#stub.call(undefined, {
       actor: this.#actor,
       get memory(): unknown {
@@ -63,7 +65,10 @@ export class StubCall {
       random: () => world.random.uint32() / 2 ** 32,
       choose: (options) => this.#choose(world, options),
       input: copyData(this.#invoke.input),
-      idempotencyKey: this.#invoke.key as string,
+      get idempotencyKey(): string {
+        world.onKeyRead?.();
+        return key;
+      },
       ...tools,
     });
     if (output instanceof Promise && !world.awaitsPromise) {

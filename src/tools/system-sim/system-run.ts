@@ -2,11 +2,18 @@
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { messageOf } from '../../runtime/support/errors.js';
+import { TraceHash } from '../../runtime/trace/hash.js';
+import {
+  type ActionInterceptor,
+  withActionInterceptor,
+} from '../../runtime/xstate/plain-action.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import type { StepperHost } from '../../services/system/stepping/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
+import { actionStubsOf, inSandbox } from '../sim/user-steps.js';
 import { simulatedGlobals, type WithGlobals } from './clock.js';
 import { Coverage } from './coverage.js';
+import { specsOf } from './families.js';
 import { idStream } from './random-ids.js';
 
 /** The parts of a run that only the command line supplies. */
@@ -33,6 +40,20 @@ export function rejectionReporter(
   };
 }
 
+/** A simulated idempotency key says whose it is, in case a story shows it. */
+export function invokeKey(name: Address, count: number): string {
+  return `key ${count} of ${name}`;
+}
+
+export function actionsOfSystem(system: SystemDefinition, coverage: Coverage): ActionInterceptor {
+  const machines = [...specsOf(system).values()].map(({ machine }) => machine);
+  return actionStubsOf(machines, system.stubs, (name) => coverage.note('stub', name));
+}
+
+export function runStep<T>(what: string, actions: ActionInterceptor, work: () => T): T {
+  return withActionInterceptor(actions, () => inSandbox({ what }, work));
+}
+
 function errorText(error: unknown, locate: RunTools['locate']): string {
   const place = locate?.(String(Object(error).stack));
   return messageOf(error) + (place ? ` (${place})` : '');
@@ -48,8 +69,13 @@ export class SystemRun {
   hasReadClock = false;
   /** False for the module before a deploy, whose violations are ignored. */
   isChecked = true;
+  /** See `SimulatedSystem.transitionHash`. */
+  transitions = new TraceHash();
   /** How often each owner has called `crypto`. A restart does not reset the count. */
   #idCounts = new Map<string, number>();
+  /** The same for the invokes of each actor and member. */
+  #keyCounts = new Map<Address, number>();
+  readonly #actions: ActionInterceptor;
 
   constructor(sim: Simulation, system: SystemDefinition, tools: RunTools) {
     this.sim = sim;
@@ -57,12 +83,15 @@ export class SystemRun {
     this.coverage = new Coverage(system);
     this.watched = tools.watched ?? ((_, work) => work());
     this.tools = tools;
+    this.#actions = actionsOfSystem(system, this.coverage);
   }
 
   /** Returns the run of the module that a deploy starts in the same simulation. */
   next(system: SystemDefinition): SystemRun {
     const next = new SystemRun(this.sim, system, this.tools);
+    next.transitions = this.transitions;
     next.#idCounts = this.#idCounts;
+    next.#keyCounts = this.#keyCounts;
     return next;
   }
 
@@ -79,6 +108,17 @@ export class SystemRun {
       return sim.now / 1000;
     };
     return simulatedGlobals({ elapsedMs, random, nextId });
+  }
+
+  newInvokeKey(name: Address): string {
+    const count = (this.#keyCounts.get(name) ?? 0) + 1;
+    this.#keyCounts.set(name, count);
+    return invokeKey(name, count);
+  }
+
+  /** Takes a step of the user's machine, with the stubs of its actions. */
+  step<T>(what: string, work: () => T): T {
+    return runStep(what, this.#actions, work);
   }
 
   errorText(error: unknown): string {

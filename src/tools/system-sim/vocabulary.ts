@@ -1,9 +1,11 @@
 /** Notices when a check asks for a state, a tag or an event that no machine of the system has. */
+
 import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine, StateValue } from 'xstate';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { RESTORED } from '../../services/system/messaging/messages.js';
+import type { Effect } from '../../services/system/stepping/stepper.js';
 import type { Coverage } from './coverage.js';
 import { specsOf } from './families.js';
 
@@ -93,4 +95,17 @@ function editDistance(a: string, b: string): number {
     row = next;
   }
   return row[b.length] as number;
+}
+
+/** Names the transitions of a step by their states, their events and their positions. */
+export function transitionsOf(effects: readonly Effect[]): string {
+  let text = '';
+  for (const effect of effects) {
+    for (const transition of effect.type === 'microstep' ? effect.transitions : []) {
+      const { source, eventType } = transition;
+      const others = source.transitions.get(eventType) ?? source.always ?? [];
+      text += `${source.id} ${eventType} ${others.indexOf(transition as never)};`;
+    }
+  }
+  return text;
 }

@@ -159,6 +159,8 @@ function effectTexts(effects: readonly Effect[]): string[] {
     } else if (effect.type === 'setTimer' && effect.timer.to !== undefined) {
       const { event, to } = effect.timer;
       texts.push(`will send ${eventText(event)} to ${to} in ${effect.micros / 1000} ms`);
+    } else if (effect.type === 'setTimer' && effect.timer.attempt === 'next') {
+      texts.push(`will try again in ${effect.micros / 1000} ms`);
     } else if (effect.type === 'sendToInvoke') {
       texts.push(`sends ${eventText(effect.event)} to the invoke ${effect.invoke.id}`);
     } else if (effect.type === 'emit') texts.push(`emits ${eventText(effect.event)}`);

@@ -111,9 +111,10 @@ export class Workload {
     this.#shortGapMicros = random.pick(SHORT_GAPS_MICROS);
     this.#longGapPercent = random.pick(LONG_GAP_PERCENTS.slice(phase.isLong ? -1 : 0));
     this.#waitsForRestarts = random.bernoulli(1, 2);
+    const uncounted = (earlier === undefined ? [] : earlier.#candidates).map((it) => ({ ...it }));
     this.#candidates = requests.map((request, at) => {
       const percent = random.pick(REQUEST_PERCENTS);
-      const sent = earlier === undefined ? 0 : earlier.#countOf(request);
+      const sent = takeSent(uncounted, request);
       return { ...request, source: `request.${at + 1}`, percent, left: request.times - sent, sent };
     });
   }
@@ -161,7 +162,7 @@ export class Workload {
       if (request === undefined) return;
       request.left--;
       request.sent++;
-      application.request(request);
+      application.request({ ...request, as: request.as ?? this.#callOf(this.#slot) });
     });
   }
 
@@ -170,12 +171,10 @@ export class Workload {
     if (this.#next !== undefined) this.#next.run = undefined;
   }
 
-  /** How often the request has been sent. Its limit holds across a deploy. */
-  #countOf({ address, event }: ListedRequest): number {
-    const same = this.#candidates.find(
-      (it) => it.address === address && isSameData(it.event, event),
-    );
-    return same?.sent ?? 0;
+  /** The two calls differ in their senders. A seed has only asks, only sends, or both in turn. */
+  #callOf(slot: number): 'send' | 'ask' {
+    const pattern = Number(BigInt(this.#sim.kernel.seed) % 4n);
+    return pattern === 2 || (pattern === 0 && slot % 2 === 0) ? 'send' : 'ask';
   }
 
   #nextGap(): Micros {
@@ -234,4 +233,19 @@ export class Workload {
 /** Selects an element with a random number that was taken before the list was known. */
 function elementAt<T>(list: readonly T[], position: number): T {
   return list[position % list.length] as T;
+}
+
+/**
+ * A limit holds across a deploy. Returns how many of the earlier requests count toward this entry,
+ * and removes them from `earlier`, because a request may be listed more than once.
+ */
+function takeSent(earlier: readonly Candidate[], { address, event, times }: ListedRequest): number {
+  let sent = 0;
+  for (const it of earlier) {
+    if (it.address !== address || !isSameData(it.event, event)) continue;
+    const count = Math.min(it.sent, times - sent);
+    it.sent -= count;
+    sent += count;
+  }
+  return sent;
 }

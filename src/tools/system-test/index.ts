@@ -1,5 +1,6 @@
 /** `conclave/testing`: runs a system on the test's own thread, in virtual time. */
 import '../../runtime/host/refuse-bundling.js';
+import { redirectBuiltIns } from '../../runtime/platform/node-globals.js';
 import { usage } from '../../runtime/support/errors.js';
 import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import { checkThreadOptions } from '../../runtime/system/system-names.js';
@@ -69,6 +70,7 @@ export function testSystem<S extends SystemDefinition>(
   checkOptions('testSystem', options, OPTIONS);
   checkThreadOptions(options);
   const { stubs = {}, ...hostOptions } = options;
+  redirectBuiltIns();
   const host = new TestHost(withStubs(definition, stubs), hostOptions);
   const { scheduler, monitor } = host;
   const { references, calls: application } = host.application;

@@ -6,6 +6,7 @@ import type { Address } from '../../../actors/ports.js';
 import { firstUserFrame } from '../../runtime/loader/diagnosis.js';
 import { ConclaveError, type ErrorCode, messageOf } from '../../runtime/support/errors.js';
 import type { SystemDefinition } from '../../services/system/define.js';
+import { CREATION } from '../../services/system/instance.js';
 import type { Simulation } from '../sim/simulation.js';
 import { Checks } from '../system-sim/checks.js';
 import { actorOf } from '../system-sim/families.js';
@@ -38,6 +39,8 @@ export class Monitor extends SystemRun {
   #first: ConclaveError | undefined;
   readonly #rows: Row[] = [];
   #rowCount = 0;
+  /** The first states of the persistent members that this turn has created. */
+  readonly #created = new Map<Address, AnyMachineSnapshot>();
 
   constructor(sim: Simulation, system: SystemDefinition) {
     super(sim, system, {});
@@ -67,8 +70,23 @@ export class Monitor extends SystemRun {
 
   stepped(name: Address, step: Observation): void {
     this.note(name, () => stepText(step));
+    // A persistent member stores its creation together with its first message.
+    if (step.event === CREATION && this.system.families?.[actorOf(name)]?.persist) {
+      this.#created.set(name, step.after as AnyMachineSnapshot);
+      return;
+    }
+    this.#created.delete(name);
     this.checks.show(name, step.after as AnyMachineSnapshot);
     this.check();
+  }
+
+  /** Call this after each write. A member stays in its first state if its first message throws. */
+  showCreations(): void {
+    for (const [name, snapshot] of this.#created) {
+      this.#created.delete(name);
+      this.checks.show(name, snapshot);
+      this.check();
+    }
   }
 
   check(): void {

@@ -89,6 +89,7 @@ export class TestActor {
       random: stream(incarnation, name),
       commit: () => {
         log.sync();
+        monitor.showCreations();
         return true;
       },
       wakeAt: (at = Infinity) => {
@@ -166,7 +167,7 @@ export class TestActor {
       unixMs: scheduler.unixMs,
       run: (name, step, event) => {
         try {
-          return withGlobals(step);
+          return withGlobals(() => monitor.step(name, step));
         } catch (error) {
           monitor.threw(name, event, error);
           throw error;

@@ -5,6 +5,7 @@ import type { Address, Envelope, Outgoing } from '../../../actors/ports.js';
 import type { ThreadDeath } from '../../runtime/host/actor-thread.js';
 import { DEAD_LETTER_EVENT, OVERFLOW_EVENT } from '../../runtime/host/control-protocol.js';
 import { Endpoint } from '../../runtime/host/endpoint.js';
+import { describeOverflow, MAILBOX_INPUTS_MAX } from '../../runtime/router/overflow.js';
 import { MemoryLog } from '../../runtime/storage/log/memory-log.js';
 import { type Abortable, abortableCall } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
@@ -23,7 +24,7 @@ import { threadNames } from '../../services/system/messaging/addresses.js';
 import type { SystemOptions } from '../../services/system/options.js';
 import { liveRows } from '../../services/system/storage/rows.js';
 import { sharedCounters } from '../../services/system/threads/feed.js';
-import { SYSTEM_COUNTERS } from '../../services/system/threads/thread-host.js';
+import { overflowRefusal, SYSTEM_COUNTERS } from '../../services/system/threads/thread-host.js';
 import { specsOf } from '../system-sim/families.js';
 import { Monitor } from './monitor.js';
 import { Scheduler } from './scheduler.js';
@@ -42,6 +43,9 @@ interface Slot extends Placement {
   incarnation: number;
   /** The number of messages that were sent to it, other than on reliable links. */
   sent: number;
+  /** The number of messages in its mailbox, and of those that a full mailbox has dropped. */
+  queued: number;
+  refused: number;
   /** Undefined while the actor is down. */
   actor?: TestActor | undefined;
   /** The error of the crash, while the actor is down because of one. */
@@ -79,13 +83,23 @@ export class TestHost implements SystemHost {
     for (const [name, placement] of placements) {
       const spec = specs.get(placement.input.name) as SystemActor;
       const log = new MemoryLog();
-      this.#slots.set(name, { ...placement, name, spec, log, incarnation: 0, sent: 0 });
+      this.#slots.set(name, {
+        ...placement,
+        name,
+        spec,
+        log,
+        incarnation: 0,
+        sent: 0,
+        queued: 0,
+        refused: 0,
+      });
     }
     const names = threadNames(definition, '');
     this.#drivers = localDriversOf(definition, names);
     const totalsExcept = (_: unknown, to: Address) => ({
       ...NO_TRAFFIC,
       sent: this.#slot(to).sent,
+      refused: this.#slot(to).refused,
     });
     const monitor = healthMonitorOf(
       { counters: () => NO_TRAFFIC, totalsExcept },
@@ -165,7 +179,20 @@ export class TestHost implements SystemHost {
     const slot = this.#slots.get(envelope.to);
     if (slot === undefined) return () => this.#endpoint.deliver(envelope);
     if (![from, slot.name].every((it) => this.#drivers.get(it)?.isReliable)) slot.sent++;
-    return () => slot.actor?.turn([{ type: 'message', envelope }]);
+    if (slot.queued >= MAILBOX_INPUTS_MAX) return () => this.#overflow(slot, envelope);
+    slot.queued++;
+    return () => {
+      slot.queued--;
+      slot.actor?.turn([{ type: 'message', envelope }]);
+    };
+  }
+
+  #overflow(slot: Slot, envelope: Envelope): void {
+    slot.refused++;
+    const refusal = overflowRefusal(slot.input.name, envelope);
+    if (refusal !== undefined) this.#deliveryOf(slot.name, refusal)();
+    else if (slot.refused === 1)
+      console.error(`conclave: ${describeOverflow('mailbox', envelope)}`);
   }
 
   #boot(slot: Slot): void {

@@ -1,7 +1,10 @@
 /** Runs the simulator's stubs without delays, and lets the stub of a promise be asynchronous. */
+import type { AnyStateMachine } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
+import { actionsOf } from '../../../actors/unsupported-features.js';
 import { usage } from '../../runtime/support/errors.js';
 import { listOf } from '../../runtime/support/list-of.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import type { RunningInvoke } from '../../services/system/host.js';
 import type { Outcome } from '../../services/system/storage/records.js';
@@ -19,11 +22,12 @@ const pick = (): number => 0;
 /** Throws `USAGE` for a stub that replaces nothing, because the test would pass without it. */
 export function withStubs(system: SystemDefinition, stubs: object): SystemDefinition {
   const invokes = [...specsOf(system).values()].flatMap(({ machine }) => invokesOf(machine));
+  const actions = [...specsOf(system).values()].flatMap(({ machine }) => actionNamesOf(machine));
   const names = new Set(invokes.flatMap(({ id, src }) => [id, String(src)]));
   const all = { ...system.stubs, ...stubs };
   for (const [name, stub] of Object.entries(stubs)) {
     if (typeof stub !== 'function') throw usage(`the stub '${name}' must be a function`);
-    if (!names.has(name)) {
+    if (!names.has(name) && !actions.includes(name)) {
       const known = names.size > 0 ? `use one of ${listOf([...new Set(invokes.map(nameOf))])}` : '';
       throw usage(`the stub '${name}' matches no invoke; ${known || 'the system has none'}`);
     }
@@ -33,6 +37,12 @@ export function withStubs(system: SystemDefinition, stubs: object): SystemDefini
   // `memory` may return an object of the module. Only the original definition can reset that.
   const memory = (): unknown => firstMemory(system, (create) => create());
   return { ...system, stubs: all, memory };
+}
+
+function actionNamesOf(machine: AnyStateMachine): string[] {
+  const declared = [...nodesOf(machine).values()].flatMap(actionsOf);
+  const inline = declared.flatMap((it) => (typeof it === 'function' ? it.name : []));
+  return [...Object.keys(machine.implementations.actions), ...inline];
 }
 
 function nameOf({ id, src }: { id: string; src: unknown }): string {

@@ -32,9 +32,9 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
     },
   },
   'examples/checkout.ts': {
-    'each attempt to charge has a new key': {
-      edit: ['idempotencyKey: keyOf(self)', 'idempotencyKey: crypto.randomUUID()'],
-      step: /gets pay from application#\d.* runs charge.* runs charge.*was charged twice/,
+    'a timeout allows another payment': {
+      edit: ["target: 'unconfirmed'", "target: 'holding'"],
+      step: /onError.*charging → holding.* gets pay from application#\d.*was charged twice/,
     },
     'the stock ignores the size of an order': {
       edit: ['event.count <= context.left', 'context.left > 0'],

@@ -1,5 +1,6 @@
 /** Runs a machine's plain actions inside their step, or turns them into effects of the commit. */
 import type { Action } from '../../../runtime/xstate/internals.js';
+import { runPlainAction } from '../../../runtime/xstate/plain-action.js';
 import type { Observers } from './observers.js';
 
 /** The built-in actions that change only the actor tree. */
@@ -30,7 +31,7 @@ export class ActionRunner {
     const { type, exec, info, params } = action;
     if (exec === undefined || TREE_ACTIONS.has(type)) return action;
     const run = (): unknown => {
-      const result: unknown = exec(info, params);
+      const result: unknown = runPlainAction({ type, exec, info, params });
       if (result instanceof Promise) this.#owner.options.observers?.trackAction(result);
       return result;
     };

@@ -121,3 +121,19 @@ export function hideSender(event: EventObject): void {
 export function withSender<E extends EventObject>(event: E, name: Address): E {
   return Object.defineProperty(event, SENDER, { value: { name, isReadable: true } });
 }
+
+/** Like `withSender`, and calls `onRead` when any code looks at the sender. */
+export function withWatchedSender<E extends EventObject>(
+  event: E,
+  name: Address,
+  onRead: () => void,
+): E {
+  const value = {
+    isReadable: true,
+    get name(): Address {
+      onRead();
+      return name;
+    },
+  };
+  return Object.defineProperty(event, SENDER, { value });
+}

@@ -14,6 +14,7 @@ import {
   retryDelayMs,
 } from '../../../runtime/support/retry-policy.js';
 import type { Action, Actor, Inspection } from '../../../runtime/xstate/internals.js';
+import { runPlainAction } from '../../../runtime/xstate/plain-action.js';
 import type { SystemActor } from '../define.js';
 import { mayBeReliable, type SystemNames } from '../messaging/addresses.js';
 import {
@@ -212,8 +213,11 @@ export class MachineStepper {
     return this.#run(() => {
       this.snapshot = snapshot;
       this.reviveSelf(snapshot.context);
-      // An interrupted attempt does not count, and its repetition gets the whole timeout.
-      for (const timer of timers) if (timer.attempt !== 'timeout') this.#setTimer({ ...timer });
+      for (const timer of timers) {
+        if (timer.attempt !== 'timeout') this.#setTimer({ ...timer });
+        // An interrupted attempt does not count, and its repetition gets the whole timeout.
+        else this.#setTimeoutOf(invokes.find(({ id }) => id === timer.invoke) as Invoke);
+      }
       // An invoke that has ended stays a child until its state is left, and ignores its events.
       for (const { id } of snapshot._nodes.flatMap((state) => state.invoke)) {
         snapshot.children[id] = this.#standIn({ id, send: () => {} });
@@ -426,7 +430,7 @@ export class MachineStepper {
     } else if (type === 'xstate.spawnChild') this.#startChild(params as never);
     else if (type === 'xstate.stopChild') this.#stopChild(params);
     else if (exec === undefined) throw unimplemented('action', type, this.#where);
-    else this.#watch(exec(info, params), type);
+    else this.#watch(runPlainAction({ type, exec, info, params }), type);
   }
 
   /** Other thenables are left alone, because `then` may start their work. */
@@ -565,9 +569,14 @@ export class MachineStepper {
   }
 
   #startAttempt(invoke: Invoke): void {
-    const { timeoutMs } = policyOf(this.#options.spec, invoke) ?? {};
-    if (timeoutMs !== undefined) this.#setAttemptTimer(invoke, 'timeout', timeoutMs);
+    this.#setTimeoutOf(invoke);
     this.#effects?.push({ type: 'invoke', invoke });
+  }
+
+  #setTimeoutOf(invoke: Invoke): void {
+    const { timeoutMs } = policyOf(this.#options.spec, invoke) ?? {};
+    if (timeoutMs === undefined || this.attemptTimerOf(invoke, 'timeout')) return;
+    this.#setAttemptTimer(invoke, 'timeout', timeoutMs);
   }
 
   #setAttemptTimer({ id }: Invoke, attempt: 'next' | 'timeout', delayMs: number): void {
@@ -587,10 +596,8 @@ export class MachineStepper {
     const policy = invoke && policyOf(spec, invoke);
     if (invoke === undefined || policy === undefined) return false;
     const child = this.#invokes.get(invoke);
-    const hasTimedOut = policy.timeoutMs !== undefined && !this.attemptTimerOf(invoke, 'timeout');
     this.#unshare();
     this.#invokes.delete(invoke);
-    if (hasTimedOut) this.#effects?.push({ type: 'stopInvoke', invoke });
     this.#cancelTimers((it) => it.invoke === invoke.id && it.attempt !== undefined);
     if (!type.startsWith('xstate.error.')) return false;
     const { attempt = 1, outcome: _, ...kept } = invoke;

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { RELIABLE_LINKS_VERSION } from '../../../../actors/cluster-version.js';
-import type { Address } from '../../../../actors/ports.js';
+import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import type { MailboxWatcher, PortContext, ThreadContext } from '../../../runtime/host/binding.js';
 import { processClock } from '../../../runtime/host/clock.js';
 import { OVERFLOW_EVENT, STEP_FAILED_EVENT } from '../../../runtime/host/control-protocol.js';
@@ -216,12 +216,17 @@ function mailboxWatcher(
 ): MailboxWatcher {
   loads.open(index);
   context.onStop(() => loads.close(index));
-  const message = `a mailbox of '${name}' is full, so the event was dropped; send it again later`;
-  const full = { name: 'ConclaveError', code: 'LIMIT', message };
   return {
     onLength: (length) => loads.setLength(index, length),
-    answerOverflow: (it) => (it.rpc === 'request' ? refusalOf(it, full, 'full') : undefined),
+    answerOverflow: (envelope) => overflowRefusal(name, envelope),
   };
+}
+
+/** Returns the answer to a call that the full mailbox of this actor or family has dropped. */
+export function overflowRefusal(name: string, envelope: Envelope): Outgoing | undefined {
+  if (envelope.rpc !== 'request') return undefined;
+  const message = `a mailbox of '${name}' is full, so the event was dropped; send it again later`;
+  return refusalOf(envelope, { name: 'ConclaveError', code: 'LIMIT', message }, 'full');
 }
 
 function memberCounter(

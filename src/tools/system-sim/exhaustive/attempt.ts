@@ -4,11 +4,12 @@
  */
 import type { Micros } from '../../../../actors/ports.js';
 import type { Prng } from '../../../runtime/random/prng.js';
+import type { ActionInterceptor } from '../../../runtime/xstate/plain-action.js';
 import type { SystemDefinition, SystemFamily } from '../../../services/system/define.js';
 import { simulatedGlobals, type WithGlobals } from '../clock.js';
 import { Coverage } from '../coverage.js';
 import { ID_OWNERS, idStream } from '../random-ids.js';
-import type { RunTools } from '../system-run.js';
+import { actionsOfSystem, type RunTools, runStep } from '../system-run.js';
 import { type Budget, MEMBER_COLUMNS_MAX } from './budget.js';
 import { Constants } from './constants.js';
 import { FaultRules } from './fault-rules.js';
@@ -35,6 +36,8 @@ export interface Model {
   readonly readsClock?: boolean;
   /** A check calls `isDown`, so a crash and its restart are always two moves. */
   readonly readsDown?: boolean;
+  /** A stub reads its idempotency key, so each invoke has one, and the state includes it. */
+  readonly readsKeys?: boolean;
   /** The code iterates over a map or a set of the memory, so the order of the entries counts. */
   readonly readsOrder?: boolean;
   /** An action changes its data in place, so each step gets a copy. */
@@ -65,6 +68,15 @@ interface NextIds {
   readonly count: number;
 }
 
+/** `transitions` is the result of `transitionsOf` for a step. */
+interface CallResult {
+  readonly key: string;
+  readonly transitions?: string;
+}
+
+/** A step depends on state that the search cannot see. That is a fault of the user's module. */
+export class HiddenState extends Error {}
+
 /** One call of the user's code. `subject` names the code if that code is not deterministic. */
 interface Call {
   readonly kind: 'machine' | 'stub';
@@ -91,6 +103,8 @@ export class Attempt {
   hasLimitedOrphans = false;
   /** Whether two equal messages in a reliable queue have kept the search from a move. */
   hasLimitedQueues = false;
+  /** Whether a state holds the sender of an `ask` that can be repeated. */
+  hasStoredAsker = false;
   /** Whether any state has passed `within`. */
   hasPassedWithin = false;
   /** The model of the next attempt. Once it is set, the results of this attempt are void. */
@@ -103,6 +117,7 @@ export class Attempt {
   idCount = 0;
   readonly #watched: NonNullable<RunTools['watched']>;
   readonly #withGlobals: WithGlobals;
+  readonly #actions: ActionInterceptor;
   readonly #constants = new Constants();
   #sampler = new Sampler({ salt: 0, choices: [] });
   #idOwner = '';
@@ -120,6 +135,7 @@ export class Attempt {
     this.budget = budget;
     this.coverage = new Coverage(system);
     this.tools = tools;
+    this.#actions = actionsOfSystem(system, this.coverage);
     this.#watched = tools.watched ?? ((_, work) => work());
     const elapsedMs = (): number => {
       this.clockReads++;
@@ -164,6 +180,11 @@ export class Attempt {
     return this.#watched(activity, () => this.#withGlobals(work));
   }
 
+  /** Like `call`, for a step of a machine. */
+  step<T>(activity: string, work: () => T): T {
+    return this.call(activity, () => runStep(activity, this.#actions, work));
+  }
+
   /** Calls a check. Its random numbers and ids are always the same. */
   check<T>(activity: string, work: () => T): T {
     this.#use({ salt: 0, choices: [] }, { owner: ID_OWNERS.checks, count: 0 });
@@ -175,10 +196,7 @@ export class Attempt {
   }
 
   /** Calls `run` for each sample of its decisions, and returns one result for each key. */
-  fork<T extends { readonly key: string }>(
-    { kind, subject, salt, ids }: Call,
-    run: () => T,
-  ): Sampled<T>[] {
+  fork<T extends CallResult>({ kind, subject, salt, ids }: Call, run: () => T): Sampled<T>[] {
     const results = new Map<string, Sampled<T>>();
     const untried: number[][] = [[]];
     for (const choices of untried) {
@@ -204,8 +222,14 @@ export class Attempt {
         ++this.#calls <= REPEATED_CALLS.first || this.#calls % REPEATED_CALLS.every === 0;
       if (!isRepeated || this.nextModel !== undefined) continue;
       this.#use(sample, ids);
-      if (run().key === result.key) continue;
+      const again = run();
+      if (again.key === result.key && again.transitions === result.transitions) continue;
       const advice = 'look for I/O, or for a variable of a module or of a closure';
+      if (again.transitions !== result.transitions) {
+        const problem = `${subject} took other transitions when it was repeated`;
+        const cause = 'so it depends on data outside its context, which a restart loses';
+        throw new HiddenState(`${problem}, ${cause}; ${advice}, and keep that data in the context`);
+      }
       throw new UnsupportedModule(`${subject} gave two results for one input; ${advice}`);
     }
     return [...results.values()];

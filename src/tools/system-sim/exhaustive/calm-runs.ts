@@ -162,6 +162,7 @@ export class CalmRuns {
     const at = actor.tasks.indexOf(task);
     if (at < 0) return true;
     const { invoke } = task;
+    if (invoke.kind === 'backoff') return true;
     if (invoke.kind === 'result') return this.#step(actor, { kind: 'settle', at, result: invoke });
     const { memory, result } = this.#pick(this.#parts.checks.runStub(invoke, this.#memory));
     this.#memory = memory;

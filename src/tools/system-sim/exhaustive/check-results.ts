@@ -9,7 +9,7 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemCheck } from '../../../services/system/define.js';
 import { visitObjects } from '../../../services/system/stepping/plain-data.js';
 import type { Invoke } from '../../../services/system/storage/records.js';
-import { runCheck } from '../../sim/run-check.js';
+import { goalResult, runCheck } from '../../sim/run-check.js';
 import { actorOf } from '../families.js';
 import { firstMemory } from '../memory.js';
 import { ID_OWNERS } from '../random-ids.js';
@@ -37,6 +37,10 @@ export interface Job {
   usesMemory: boolean;
   readonly runs: Map<string, readonly Sampled<StubRun>[]>;
 }
+
+/** Stands for an invoke that waits for its next attempt. */
+const BACKOFF = { kind: 'backoff', id: 0 } as const;
+export type Backoff = typeof BACKOFF;
 
 export interface StubRun {
   readonly key: string;
@@ -130,12 +134,16 @@ export class CheckResults {
     return isWithin;
   }
 
-  /** Call this with the state right after the step that starts the invoke. */
-  jobOf(local: Local, at: number): Job {
+  /** Call this with the state right after the step that starts the invoke, or its backoff. */
+  jobOf(local: Local, at: number): Job | Backoff {
     const { system, names } = this.#attempt;
     const { actor } = local;
     const invoke = [...local.state.invokes.keys()][at] as Invoke;
-    return this.#jobs.of(`${actor}${this.#attempt.keyOf(invoke, '')}`, (id) => {
+    const timers = [...local.state.timers.values()];
+    if (timers.some((it) => it.attempt === 'next' && it.invoke === invoke.id)) return BACKOFF;
+    // A stub cannot tell the attempts apart.
+    const { attempt: _, ...request } = invoke;
+    return this.#jobs.of(`${actor}${this.#attempt.keyOf(request, '')}`, (id) => {
       visitObjects(invoke.input, (object) => {
         if (!('getSnapshot' in object)) return;
         throw new UnsupportedModule(`the input of the invoke '${invoke.id}' holds self`);
@@ -155,9 +163,10 @@ export class CheckResults {
       const ids = { owner: ID_OWNERS.stubs, count: (this.memories.all[memory] as Memory).idCount };
       const { clockReads } = attempt;
       const pick = (count: number): number => attempt.pick(count);
+      const onKeyRead = (): void => attempt.need({ readsKeys: true });
       attempt.hold();
       return attempt.fork({ kind: 'stub', subject, salt: this.#saltOf(job), ids }, () => {
-        const world = this.#toolsWith(memory, { random: attempt, pick });
+        const world = this.#toolsWith(memory, { random: attempt, pick, onKeyRead });
         const outcome = outcomeOf(() => attempt.call(subject, () => stub.runPromise(world)));
         if (stub.misuse !== undefined) throw new UnsupportedModule(stub.misuse);
         // At another time, the stub may decide to read the memory.
@@ -180,7 +189,10 @@ export class CheckResults {
     const check = this.#attempt.system[name];
     if (check === undefined) return memory;
     const once = (before: number, order?: MemberOrder): number => {
-      const problem = runCheck(name, () => this.#call(name, check, subject, before, order));
+      const problem = runCheck(name, () => {
+        const result = this.#call(name, check, subject, before, order);
+        return name === 'eventually' ? goalResult(name, result) : result;
+      });
       if (name === 'eventually') this.recoveryUsesMemory ||= this.#copy !== undefined;
       return problem === undefined ? this.#memoryAfterCall() : FAILED;
     };

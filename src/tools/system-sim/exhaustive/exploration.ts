@@ -6,8 +6,11 @@ import type { Model, SampledKind } from './attempt.js';
 export type LoadReads = Readonly<Partial<Record<LoadInput, string>>>;
 
 export interface Exploration {
-  /** `stopped` is the end of the budget, or the result of a search that is still running. */
-  end: 'finished' | 'violation' | 'stopped' | 'memory' | 'unconfirmed' | 'unsupported';
+  /**
+   * `stopped` is the end of the budget, or the result of a search that is still running. For
+   * `hidden`, see `HiddenState`.
+   */
+  end: 'finished' | 'violation' | 'stopped' | 'memory' | 'unconfirmed' | 'unsupported' | 'hidden';
   /** All runs with up to this many counted moves were explored. Undefined if not even 0. */
   bound: number | undefined;
   /** The states up to `bound`, or all of them if the search has finished. */
@@ -23,6 +26,8 @@ export interface Exploration {
   hasLimitedOrphans: boolean;
   /** Whether it has left out a move because a reliable queue held two equal messages. */
   hasLimitedQueues: boolean;
+  /** See `Attempt.hasStoredAsker`. */
+  hasStoredAsker: boolean;
   /** Whether the module has `within`, and whether it lists any request. */
   hasWithin: boolean;
   hasRequests: boolean;
@@ -58,6 +63,7 @@ export const NOTHING_EXPLORED: Readonly<Exploration> = {
   reads: {},
   hasLimitedOrphans: false,
   hasLimitedQueues: false,
+  hasStoredAsker: false,
   hasWithin: false,
   hasRequests: false,
   hasLongJump: false,

@@ -13,7 +13,7 @@ import { type Counters, FACTS } from '../coverage.js';
 import { actorOf, specsOf } from '../families.js';
 import { allowsFault, hasLossyLinks } from '../faults.js';
 import type { RunTools } from '../system-run.js';
-import { Attempt, type Model } from './attempt.js';
+import { Attempt, HiddenState, type Model } from './attempt.js';
 import { Budget, MEMBER_COLUMNS_MAX } from './budget.js';
 import { CheckResults } from './check-results.js';
 import { DeadMessages } from './dead-messages.js';
@@ -66,6 +66,8 @@ export function explore(system: SystemDefinition, options: ExploreOptions = {}):
     while (model !== undefined) model = explorer.attempt(model);
     return explorer.result;
   } catch (error) {
+    if (error instanceof HiddenState)
+      return { ...NOTHING_EXPLORED, end: 'hidden', reason: error.message };
     if (!(error instanceof UnsupportedModule)) throw error;
     return { ...NOTHING_EXPLORED, end: 'unsupported', reason: error.message };
   }
@@ -304,13 +306,15 @@ class Explorer implements SearchListener {
 
   #update(): void {
     const { result } = this;
-    const { sampled, coverage, hasLimitedOrphans, hasLimitedQueues } = this.#attempt;
+    const { sampled, coverage, hasLimitedOrphans, hasLimitedQueues, hasStoredAsker } =
+      this.#attempt;
     Object.assign(result, {
       visited: this.#search.states,
       spent: Math.min(1, this.#budget.share),
       sampled: [...new Set([...result.sampled, ...sampled])],
       hasLimitedOrphans: result.hasLimitedOrphans || hasLimitedOrphans,
       hasLimitedQueues: result.hasLimitedQueues || hasLimitedQueues,
+      hasStoredAsker: result.hasStoredAsker || hasStoredAsker,
       hasLongJump: result.hasLongJump || this.#search.hasLongJump,
       isIdle: coverage.isIdle,
       sent: coverage.sent,

@@ -14,7 +14,11 @@ import {
   encodeMessage,
   type SystemMessage,
 } from '../../../services/system/messaging/messages.js';
-import { hideSender, withSender } from '../../../services/system/messaging/peers.js';
+import {
+  hideSender,
+  withSender,
+  withWatchedSender,
+} from '../../../services/system/messaging/peers.js';
 import { requestsOf } from '../../../services/system/requests.js';
 import {
   eventOfTimer,
@@ -38,7 +42,8 @@ import {
 import { isHistoryEvent } from '../call-history.js';
 import { EPOCH_MS } from '../clock.js';
 import { simulatedNames } from '../families.js';
-import { rejectionReporter } from '../system-run.js';
+import { invokeKey, rejectionReporter } from '../system-run.js';
+import { transitionsOf } from '../vocabulary.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { Interned, UnsupportedModule } from './fingerprint.js';
 import { linkKindOf, type Message } from './links.js';
@@ -63,17 +68,23 @@ export interface Local {
   readonly randomSteps: number;
   /** The number of the actor's calls of `crypto` so far, from which its next id follows. */
   readonly idCount: number;
+  /** With `readsKeys`, the number of the actor's invokes so far, which its next key includes. */
+  readonly keyCount: number;
   readonly view: View;
   readonly state: Checkpoint;
   /** The known results of its inputs. */
   readonly outcomes: Map<string | number, readonly Sampled<Outcome>[]>;
 }
 
-/** One entry of `requestsOf`, whose position is its `id`. */
+/** One call for an entry of `requestsOf`, whose position is its `id`. */
 export interface Request {
   readonly kind: 'request';
   readonly id: number;
   readonly to: number;
+  readonly as: 'send' | 'ask';
+  /** The entry allows both calls, and this is the second. */
+  readonly isAlternative: boolean;
+  readonly mayCreate: boolean;
   readonly sender: Address;
   readonly payload: Uint8Array;
   readonly times: number;
@@ -96,6 +107,8 @@ export interface StubResult {
 
 export interface Outcome {
   readonly key: string;
+  /** See `transitionsOf`. */
+  readonly transitions?: string;
   /** Undefined if the step has thrown. */
   readonly local: Local | undefined;
   readonly sends: readonly Message[];
@@ -107,7 +120,9 @@ export interface Outcome {
   readonly invokes: readonly number[];
 }
 
+const ASKER = new RegExp(`${APPLICATION}#\\d+`, 'g');
 const NO_EFFECTS = { sends: [], calls: [], timers: [], invokes: [] };
+const NO_COUNTS = { randomSteps: 0, idCount: 0, keyCount: 0 };
 const THROWN: Outcome = { ...NO_EFFECTS, key: '', local: undefined };
 
 export const START = { kind: 'start', overdue: [] } as const;
@@ -115,12 +130,18 @@ export const START = { kind: 'start', overdue: [] } as const;
 export class LocalSteps {
   readonly requests: readonly Request[];
   readonly locals = new Interned<Local>();
+  /** The ids of the requests whose sender a step has read. */
+  readonly senderReaders = new Set<number>();
   readonly #attempt: Attempt;
   readonly #views = new Interned<View>();
   readonly #messages = new Interned<Message>();
   /** Each actor keeps one stepper, because a context may hold the stepper's `self`. */
   readonly #steppers = new Map<number, MachineStepper>();
   readonly #host: StepperHost;
+  /** The senders of the asks that a run can repeat. */
+  readonly #repeatedAskers: ReadonlySet<Address>;
+  /** `Local.keyCount` of the running step. */
+  #keyCount = 0;
 
   constructor(attempt: Attempt) {
     this.#attempt = attempt;
@@ -130,13 +151,21 @@ export class LocalSteps {
       log: () => {},
       unixMs: () => EPOCH_MS,
       onMicrostep: (event, transitions) => attempt.coverage.noteEvent(event.type, transitions),
+      ...(attempt.model.readsKeys && { newInvokeKey: (name) => invokeKey(name, ++this.#keyCount) }),
     };
     this.#host = host;
-    this.requests = requestsOf(attempt.system).map(({ address, event, times }, id) => {
+    this.requests = requestsOf(attempt.system).flatMap((listed, id) => {
+      const { address, event, times, mayCreate } = listed;
       const to = attempt.roster.numberOf(address);
-      const sender = `${APPLICATION}#${numberOfRequest(id)}`;
-      return { kind: 'request', id, to, sender, payload: encodeMessage('event', event), times };
+      const shared = { id, to, payload: encodeMessage('event', event), times, mayCreate };
+      const calls = listed.as === undefined ? (['ask', 'send'] as const) : [listed.as];
+      return calls.map((as, at): Request => {
+        const sender = as === 'send' ? APPLICATION : `${APPLICATION}#${numberOfRequest(id)}`;
+        return { kind: 'request', ...shared, as, isAlternative: at > 0, sender };
+      });
     });
+    const repeated = this.requests.filter(({ as, times }) => as === 'ask' && times > 1);
+    this.#repeatedAskers = new Set(repeated.map(({ sender }) => sender));
   }
 
   /** The results of a named actor's first step. */
@@ -145,11 +174,11 @@ export class LocalSteps {
   }
 
   /** The state without a machine. A removed member keeps its counts, so that no id repeats. */
-  absent(actor: number, { randomSteps, idCount } = { randomSteps: 0, idCount: 0 }): Local {
+  absent(actor: number, { randomSteps, idCount, keyCount } = NO_COUNTS): Local {
     const key = `${actor} absent`;
-    return this.locals.of(`${randomSteps} ${idCount} ${key}`, (id) => {
+    return this.locals.of(`${randomSteps} ${idCount} ${keyCount} ${key}`, (id) => {
       const view = this.#views.of(key, (viewId) => ({ id: viewId, snapshot: undefined as never }));
-      const counts = { randomSteps, idCount };
+      const counts = { randomSteps, idCount, keyCount };
       const state = stoppedState();
       return { id, actor, key, isAbsent: true, ...counts, view, state, outcomes: new Map() };
     });
@@ -220,6 +249,7 @@ export class LocalSteps {
     const spec = this.#specOf(actor);
     const isFresh =
       local === undefined || local.isAbsent || (input.kind === 'start' && !spec.persist);
+    this.#keyCount = local?.keyCount ?? 0;
     const isLoaded = !isFresh && input.kind !== 'start';
     stepper.rollBack(isLoaded ? this.#copyOf(local.state) : stoppedState());
     if (!isFresh && input.kind === 'start') this.#restore(actor, local.state, input.overdue);
@@ -227,7 +257,7 @@ export class LocalSteps {
     const { coverage } = this.#attempt;
     if (input.kind === 'message' || input.kind === 'request') coverage.noteActivity();
     if (!isFresh) coverage.noteSnapshot(undefined, before.snapshot);
-    const effects = this.#attempt.call(subject, () => {
+    const effects = this.#attempt.step(subject, () => {
       return isFresh ? stepper.initial()[1] : this.#feed(actor, stepper, input);
     });
     const { timers, invokes } = stepper.state;
@@ -236,10 +266,14 @@ export class LocalSteps {
       local: this.#localOf(actor, stepper, (local?.randomSteps ?? 0) + (isSalted ? 1 : 0)),
       ...this.#outputsOf(actor, effects),
       timers: timers.map((timer) => {
-        const was = before.timers.indexOf(timer);
+        const isSetAgain = input.kind === 'start' && timer.attempt === 'timeout';
+        const was = isSetAgain ? -1 : before.timers.indexOf(timer);
         return { was, micros: was < 0 ? timer.delayMicros : 0 };
       }),
-      invokes: invokes.map((invoke) => before.invokes.indexOf(invoke)),
+      invokes: invokes.map((invoke) => {
+        const startsAttempt = effects.some((it) => it.type === 'invoke' && it.invoke === invoke);
+        return startsAttempt ? -1 : before.invokes.indexOf(invoke);
+      }),
     };
     const { expiry } = outcome.local;
     if (expiry !== undefined) {
@@ -256,7 +290,7 @@ export class LocalSteps {
       outcome.invokes,
       outcome.calls.map((event) => this.#attempt.keyOf(event, 'an event')),
     ].join(';');
-    return { ...outcome, key };
+    return { ...outcome, key, transitions: transitionsOf(effects) };
   }
 
   /** The time is constant here, so the timers that the search calls overdue get past deadlines. */
@@ -280,6 +314,11 @@ export class LocalSteps {
       return effects;
     };
     const fire = (name: string): Effect[] => {
+      const pending = stepper.timers.get(name) as Timer;
+      if (pending.attempt === 'timeout') {
+        const invoke = stepper.invokeWithId(pending.invoke) as Invoke;
+        return step(settleInvoke(stepper, invoke, { error: stepper.timeoutOf(pending) }));
+      }
       const timer = stepper.takeTimer(name);
       const event = eventOfTimer(timer, names[actor] as string);
       return event === undefined ? stepper.sendDelayed(timer)[1] : step(event);
@@ -287,8 +326,10 @@ export class LocalSteps {
     switch (input.kind) {
       case 'message':
         return step(withSender(eventOf(input.payload), names[input.from] as string));
-      case 'request':
-        return step(withSender(eventOf(input.payload), input.sender));
+      case 'request': {
+        const onRead = (): unknown => this.senderReaders.add(input.id);
+        return step(withWatchedSender(eventOf(input.payload), input.sender, onRead));
+      }
       case 'timer':
         return fire([...stepper.timers.keys()][input.at] as string);
       case 'settle': {
@@ -331,12 +372,15 @@ export class LocalSteps {
     const state = stepper.checkpoint();
     const key = this.#keyOf(actor, state);
     const { idCount } = this.#attempt;
-    return this.locals.of(`${randomSteps} ${idCount} ${key}`, (id) => {
+    const keyCount = this.#keyCount;
+    return this.locals.of(`${randomSteps} ${idCount} ${keyCount} ${key}`, (id) => {
       const { snapshot } = state;
       const viewKey = `${actor}${this.#attempt.keyOf(dataOf(snapshot), '')}`;
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
       this.#attempt.hold(key + viewKey);
-      const counts = { randomSteps, idCount };
+      const askers = key.match(ASKER) ?? [];
+      this.#attempt.hasStoredAsker ||= askers.some((it) => this.#repeatedAskers.has(it));
+      const counts = { randomSteps, idCount, keyCount };
       const micros = Math.ceil(1000 * (this.#specOf(actor).expireAfterMs ?? Infinity));
       const expiry = snapshot.status === 'done' && micros < DELAY_MICROS_MAX ? micros : undefined;
       return {
@@ -385,9 +429,14 @@ export function changesNothing({ local, timers, invokes }: Outcome, before: Loca
   return timers.every(({ was }, at) => was === at) && invokes.every((was, at) => was === at);
 }
 
+/** Such a timer starts again with its attempt, so it is never overdue at a restart. */
+export function isAttemptTimeout({ state }: Local, at: number): boolean {
+  return [...state.timers.values()][at]?.attempt === 'timeout';
+}
+
 function keyOfInput(input: Input): string | number {
   if (input.kind === 'message') return input.id;
-  if (input.kind === 'request') return `request ${input.id}`;
+  if (input.kind === 'request') return `${input.as} ${input.id}`;
   if (input.kind === 'start') return `start ${input.overdue}`;
   return input.kind === 'timer' ? -1 - input.at : `settle ${input.at} ${input.result.id}`;
 }

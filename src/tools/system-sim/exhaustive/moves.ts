@@ -4,7 +4,14 @@ import { keepsDeadlines } from '../../../services/system/storage/records.js';
 import type { Attempt, Sampled } from './attempt.js';
 import type { CheckResults, Job, StubRun } from './check-results.js';
 import { arrivalsIn, type Message, SET } from './links.js';
-import { changesNothing, type Input, type LocalSteps, type Outcome, START } from './local-steps.js';
+import {
+  changesNothing,
+  type Input,
+  isAttemptTimeout,
+  type LocalSteps,
+  type Outcome,
+  START,
+} from './local-steps.js';
 import type { Node, NodeParts, Nodes, PendingTimer } from './nodes.js';
 import type { Sample } from './samples.js';
 
@@ -174,7 +181,9 @@ export class Moves {
     const { steps, nodes } = this.#parts;
     for (const request of node.isDown ? [] : steps.requests) {
       const { id, to, times } = request;
-      if (to !== node.local.actor) continue;
+      if (to !== node.local.actor || (node.local.isAbsent && !request.mayCreate)) continue;
+      // Each `send` follows its `ask` in the list. Only a step that reads its sender can differ.
+      if (request.isAlternative && !steps.senderReaders.has(id)) continue;
       if (times === Infinity) yield* this.#take(node, request, request);
       else if (node.requested.filter((it) => it === id).length < times) {
         const used = nodes.of({
@@ -216,6 +225,7 @@ export class Moves {
       return { actor: local.actor, action, node: after, sample, sends: [], memory: result.memory };
     };
     for (const [at, invoke] of invokes.entries()) {
+      if (invoke.kind === 'backoff') continue;
       if (invoke.kind === 'result') {
         const input = { kind: 'settle', at, result: invoke } as const;
         yield* this.#take(node, input, input);
@@ -276,7 +286,9 @@ export class Moves {
       yield { actor, action: START, node: nodes.of({ ...down, mode: 'up' }), sends: [] };
       return;
     }
-    const left = down.timers.filter(({ at }) => !overdue.includes(at));
+    const left = down.timers.filter(({ at }) => {
+      return !overdue.includes(at) && !isAttemptTimeout(down.local, at);
+    });
     const next = nodes.keepsDeadlines(down.local) ? this.#nextTimers(left) : [];
     const input = { kind: 'start', overdue } as const;
     if (!attempt.model.isTimed || next.length === 0) yield* this.#take(down, input, input);

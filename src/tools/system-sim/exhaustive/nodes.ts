@@ -8,7 +8,7 @@ import { DELAY_MICROS_MAX } from '../../../services/system/stepping/stepper.js';
 import { keepsDeadlines } from '../../../services/system/storage/records.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { EQUAL_ORPHANS_MAX } from './budget.js';
-import type { CheckResults, Job } from './check-results.js';
+import type { Backoff, CheckResults, Job } from './check-results.js';
 import type { DeadMessages } from './dead-messages.js';
 import { Interned } from './fingerprint.js';
 import { type Message, repeatingSendersIn, withMessage } from './links.js';
@@ -24,7 +24,7 @@ export interface PendingTimer {
 }
 
 /** A job, with its input as it was at the start, until its stub has run. Then the result. */
-export type PendingInvoke = Job | StubResult;
+export type PendingInvoke = Job | StubResult | Backoff;
 
 export interface NodeParts {
   readonly local: Local;

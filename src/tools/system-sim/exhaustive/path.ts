@@ -15,7 +15,7 @@ const LETTERS = {
   first: 'i',
   /** A message arrives. Its numbers are the sender, and its position on that link. */
   deliver: 'm',
-  /** A request arrives. Its number is its position in `requestsOf`. */
+  /** A request arrives. Its number is its position in `requestsOf`. A further 1 means `send`. */
   request: 'q',
   /** The next move creates a member, with this sample. With a 1, a crash then ends the turn. */
   create: 'n',

@@ -176,19 +176,20 @@ class Replay {
     else if (kind === 'unsent') this.#withhold(actor, first);
     else if (kind === 'recover') this.#recover();
     else if (kind === 'check') this.simulated.check();
-    else if (kind === 'request') this.#request(actor, instance, first);
+    else if (kind === 'request')
+      this.#request(actor, instance, first, second === 1 ? 'send' : 'ask');
     else if (kind === 'create') actor.members?.prepareCreation({ sample, isAlone: first === 1 });
     else if (kind === 'restart' && instance !== actor.name) this.#startMember(actor, instance);
     else if (kind !== 'first' && kind !== 'key') this.#crash(actor, kind);
   }
 
-  #request(actor: HeldActor, instance: Address, position: number): void {
+  #request(actor: HeldActor, instance: Address, position: number, as: 'send' | 'ask'): void {
     const request = this.#requests[position];
-    if (request?.address !== instance || request.times-- <= 0) {
+    if (request?.address !== instance || (request.as ?? as) !== as || request.times-- <= 0) {
       this.#refuse('misfit', `'requests' do not allow this request to ${instance}`);
     } else if (!this.#sim.actor(actor.name).isAlive)
       this.#refuse('misfit', `${actor.name} is down`);
-    else this.simulated.application.request(request, numberOfRequest(position));
+    else this.simulated.application.request({ ...request, as }, numberOfRequest(position));
   }
 
   #startMember({ name, members }: HeldActor, member: Address): void {

@@ -11,7 +11,7 @@ import { keepsDeadlines } from '../../../services/system/storage/records.js';
 import type { Attempt } from './attempt.js';
 import type { CheckResults, Job } from './check-results.js';
 import type { Message } from './links.js';
-import type { Local, Outcome } from './local-steps.js';
+import { isAttemptTimeout, type Local, type Outcome } from './local-steps.js';
 import { type Action, type Move, sendsOf } from './moves.js';
 import type { PathMove } from './path.js';
 import { Roster } from './roster.js';
@@ -53,7 +53,8 @@ interface Tracked {
   /** The move since which the actor's messages no longer leave. */
   crashingSince: number | undefined;
   timers: SetTimer[];
-  tasks: StubTask[];
+  /** An invoke that waits for its next attempt has no task. */
+  tasks: (StubTask | undefined)[];
   orphans: StubTask[];
   taskCount: number;
 }
@@ -155,7 +156,7 @@ export class Schedule {
       for (const { setBy, micros } of storedSince === undefined ? timers : [])
         this.#constraints.push([setBy, index, -micros]);
       const waiting = [
-        ...tasks.map(({ askedBy }) => askedBy),
+        ...tasks.flatMap((it) => it?.askedBy ?? []),
         crashingSince ?? storedSince ?? index,
       ];
       for (const since of waiting) this.#constraints.push([since, index, -stubMicrosMax]);
@@ -205,7 +206,8 @@ export class Schedule {
       return this.#add(kind, actor, numbers, sample);
     };
     if (action.kind === 'deliver') return add('deliver', action.message.from, this.#pick(action));
-    if (action.kind === 'request') return add('request', action.id);
+    if (action.kind === 'request')
+      return add('request', action.id, ...(action.as === 'send' ? [1] : []));
     if (action.kind === 'timer') return this.#fire(own.timers, action.at, add('timer', action.at));
     if (action.kind === 'orphan') {
       const at = own.orphans.findLastIndex(({ job }) => job === action.job);
@@ -232,7 +234,7 @@ export class Schedule {
     const { roster, specs } = this.#attempt;
     for (const [other, part] of this.#actors.entries()) {
       if (other !== actor && roster.ownerOf(other) !== actor) continue;
-      part.orphans.push(...part.tasks.splice(0).filter(({ hasRun }) => !hasRun));
+      part.orphans.push(...notRun(part.tasks.splice(0)));
       // The restart of a family leaves its persistent members stored, and removes the others.
       if (other !== actor && !specs[other]?.persist)
         Object.assign(part, { local: undefined, timers: [] });
@@ -252,6 +254,7 @@ export class Schedule {
       return;
     }
     for (const [at, { setBy, micros }] of own.timers.entries()) {
+      if (isAttemptTimeout(own.local as Local, at)) continue;
       if (overdue.includes(at)) this.#constraints.push([index, setBy, micros + MARGIN_MICROS]);
       else this.#constraints.push([setBy, index, MARGIN_MICROS - micros]);
     }
@@ -275,12 +278,11 @@ export class Schedule {
     const { tasks } = own;
     own.local = local;
     own.timers = timers.map(({ was, micros }) => own.timers[was] ?? { setBy: index, micros });
-    own.orphans.push(...tasks.filter(({ hasRun }, at) => !hasRun && !invokes.includes(at)));
+    own.orphans.push(...notRun(tasks.filter((_, at) => !invokes.includes(at))));
     own.tasks = invokes.map((was, at) => {
-      const task = tasks[was];
-      return (
-        task ?? { job: this.#checks.jobOf(local, at), number: owner.taskCount++, askedBy: index }
-      );
+      if (tasks[was] !== undefined) return tasks[was];
+      const job = this.#checks.jobOf(local, at);
+      return job.kind === 'job' ? { job, number: owner.taskCount++, askedBy: index } : undefined;
     });
   }
 
@@ -311,6 +313,10 @@ export class Schedule {
   #linkOf({ from, to }: Message): { readonly sent: SentMessage[]; last: number } {
     return getOrAdd(this.#links, `${from} ${to}`, () => ({ sent: [], last: -1 }));
   }
+}
+
+function notRun(tasks: readonly (StubTask | undefined)[]): StubTask[] {
+  return tasks.flatMap((task) => (task === undefined || task.hasRun ? [] : task));
 }
 
 /** An echo stays only if a later move receives one of its messages. */

@@ -27,7 +27,11 @@
  * and so before the waiting messages. A queue to an actor that is down for ever is dropped.
  *
  * A request is never in flight. It may be sent at any moment, so a delay would add no run. A stub
- * has one move for each combination of its `choose` options, so those are not samples.
+ * has one move for each combination of its `choose` options, so those are not samples. A
+ * request is an `ask`, and also a `send` if its step reads the sender, which is all that differs.
+ *
+ * With `retries`, the backoff and the timeout of an attempt are timers. An attempt that times out
+ * is an abandoned invoke. Idempotency keys are a part of the state only once a stub reads one.
  *
  * A message or a request to an absent member creates it in the same move, as in `Partition`. With
  * `membersMax`, the transition counts the members, and allows either that move or a refusal. No
@@ -93,14 +97,14 @@
  * - A check runs in each order of the members (`member-order.ts`), but only up to `MEMBER_ORDERS`.
  *   If the orders leave different memories, the search keeps one.
  * - The search makes no move from a state that fails `within`.
+ * - All asks of one listed request have one sender address. A new one each time would make every
+ *   system that stores its caller infinite. That omits nothing unless a state holds the address.
  * - The budget can end. Only the runs up to the last finished bound then count (`search.ts`).
  *
  * ## Assumptions
  *
- * The reference states these as a part of the model, so they do not rule out "complete":
+ * The reference states this as a part of the model, so it does not rule out "complete":
  *
- * - Each listed request has one sender address. A new one each time would make every system that
- *   stores its caller infinite.
  * - `within` and `sometimes` get the members of a family in the order of their keys.
  */
 import type { Micros } from '../../../../actors/ports.js';

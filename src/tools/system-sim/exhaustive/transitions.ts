@@ -261,7 +261,7 @@ export class Transitions {
     };
     if (inbox.some(isUrgent)) return 0;
     if (!this.#parts.attempt.rules.actor(local.actor).isTimely) return Infinity;
-    if (mode === 'crashing' || isStored || invokes.length > 0) return 0;
+    if (mode === 'crashing' || isStored || invokes.some(({ kind }) => kind !== 'backoff')) return 0;
     return Math.min(...timers.map(({ wait }) => wait));
   }
 }

@@ -81,9 +81,17 @@ test('goals: the correct lease raises no alarm', async (t) => {
 });
 
 test('goals: the default budget finishes the checkout, in which both orders pay', async (t) => {
-  const conditions = ['both orders are paid'];
+  const conditions = ['both orders are paid', 'paid after a decline'];
   const result = explore(await loadSystem(t, CHECKOUT), { conditions });
-  t.has(result, { end: 'finished', unconfirmed: 0, triedRecovery: 'all', reached: conditions });
+  t.has(result, { end: 'finished', unconfirmed: 0, triedRecovery: 'all' });
+  t.same(result.reached.toSorted(), conditions);
+});
+
+test("goals: with the order's id as its key, no payment follows a decline", async (t) => {
+  const system = await loadSystem(t, CHECKOUT, [/\(idempotencyKey\b/g, '(actor']);
+  const requests = { order: { ...system.requests?.['order'], keys: ['A'] } } as never;
+  const result = explore({ ...system, requests }, { conditions: ['paid after a decline'] });
+  t.has(result, { end: 'finished', unconfirmed: 0, reached: [] });
 });
 
 test("goals: Lamport's mutual exclusion finishes for clocks up to 6", async (t) => {
@@ -92,7 +100,7 @@ test("goals: Lamport's mutual exclusion finishes for clocks up to 6", async (t) 
 });
 
 const CHECKOUT_FAILURES = {
-  'each attempt to charge has a new key': /was charged twice/,
+  'a timeout allows another payment': /was charged twice/,
   'the stock ignores the size of an order': /oversold/,
 };
 

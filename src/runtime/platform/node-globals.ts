@@ -1,0 +1,63 @@
+/** Lets a simulation decide the clocks and the random values of Node.js's own modules. */
+import crypto, { webcrypto } from 'node:crypto';
+import { syncBuiltinESMExports } from 'node:module';
+import { hrtimeNanos } from '../support/timers.js';
+
+/** `getRandomValues` refuses a larger array. */
+const RANDOM_BYTES_MAX = 65_536;
+
+let isRedirected = false;
+
+/**
+ * Makes the clocks and the random functions of Node.js call `performance.now()` and the global
+ * `crypto`, which a simulation replaces. The change lasts as long as the thread, because a package
+ * may keep these functions. Outside a simulation, they still give real values. The functions for
+ * bytes and integers first call the original, which rejects bad arguments.
+ */
+export function redirectBuiltIns(): void {
+  if (isRedirected) return;
+  isRedirected = true;
+  const { randomBytes, randomFillSync, randomInt } = crypto;
+  const { now } = globalThis.performance;
+  const nanos = (): bigint => {
+    return globalThis.performance.now === now
+      ? hrtimeNanos()
+      : BigInt(Math.round(1e6 * globalThis.performance.now()));
+  };
+  const hrtime = ([seconds, rest] = [0, 0]): number[] => {
+    const elapsed = nanos() - (BigInt(seconds) * 1_000_000_000n + BigInt(rest));
+    return [Number(elapsed / 1_000_000_000n), Number(elapsed % 1_000_000_000n)];
+  };
+  Object.assign(process, {
+    hrtime: Object.assign(hrtime, { bigint: nanos }),
+    uptime: () => globalThis.performance.now() / 1000,
+  });
+  Object.assign(crypto, {
+    randomUUID: () => webcrypto.randomUUID(),
+    randomBytes(size: number, callback?: () => void): unknown {
+      return callback ? randomBytes(size, callback) : filled(randomBytes(size));
+    },
+    randomFillSync(buffer: Uint8Array, offset = 0, size?: number): unknown {
+      randomFillSync(buffer, offset, size);
+      // An `ArrayBuffer` and a `DataView` count in bytes.
+      const { byteOffset = 0, BYTES_PER_ELEMENT: unit = 1 } = buffer;
+      const length = size === undefined ? buffer.byteLength - offset * unit : size * unit;
+      filled(Buffer.from(buffer.buffer ?? buffer, byteOffset + offset * unit, length));
+      return buffer;
+    },
+    randomInt(...limits: [number, number]): unknown {
+      // The variant with a callback returns nothing.
+      if (randomInt(...limits) === undefined) return undefined;
+      const [max = 0, min = 0] = limits.filter((it) => it !== undefined).reverse();
+      return min + (filled(Buffer.alloc(6)).readUIntBE(0, 6) % (max - min));
+    },
+  });
+  syncBuiltinESMExports();
+}
+
+function filled(bytes: Buffer): Buffer {
+  for (let at = 0; at < bytes.length; at += RANDOM_BYTES_MAX) {
+    webcrypto.getRandomValues(bytes.subarray(at, at + RANDOM_BYTES_MAX));
+  }
+  return bytes;
+}

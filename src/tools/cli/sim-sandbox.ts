@@ -1,0 +1,91 @@
+/**
+ * Keeps a user's steps from reaching the outside world on a thread of `conclave sim`. A search
+ * repeats a step thousands of times, and each would send its mail. This guards against mistakes,
+ * and is no security boundary. The rule follows a step's promises and timers, too.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import childProcess from 'node:child_process';
+import dgram from 'node:dgram';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import net from 'node:net';
+import { usage } from '../../runtime/support/errors.js';
+import { setSandbox, type UserStep } from '../sim/user-steps.js';
+
+/** Each also has a `Sync` variant, and most have one in `fs.promises`. */
+const FILE_CHANGES = [
+  ...['appendFile', 'writeFile', 'copyFile', 'cp', 'rename', 'truncate', 'ftruncate', 'unlink'],
+  ...['mkdir', 'mkdtemp', 'rm', 'rmdir', 'link', 'symlink', 'chmod', 'chown', 'utimes'],
+];
+const WRITE_FLAGS = fs.constants.O_WRONLY | fs.constants.O_RDWR | fs.constants.O_CREAT;
+const PRINTING: unknown[] = [1, 2, '/dev/stdout', '/dev/stderr'];
+/** XState gives an inline action the name of its property. */
+const UNNAMED = ['(anonymous)', 'actions', 'entry', 'exit'];
+
+type Test = (...args: unknown[]) => boolean;
+
+/** `onAttempt` gets each refusal, because the user's code may catch the error. */
+export function installSandbox(onAttempt: (error: Error) => void): void {
+  const steps = new AsyncLocalStorage<UserStep | undefined>();
+  setSandbox((step, work) => steps.run(step, work));
+  const forbid = (owner: object, names: string[], deed: string, applies: Test = () => true) => {
+    for (const name of names) {
+      const original: unknown = Reflect.get(owner, name);
+      if (typeof original !== 'function') continue;
+      const check = (args: unknown[]): void => {
+        const step = steps.getStore();
+        if (step === undefined || !applies(...args)) return;
+        const error = refusalOf(step, deed);
+        onAttempt(error);
+        throw error;
+      };
+      const traps: ProxyHandler<typeof original> = {
+        apply: (target, self, args) => {
+          check(args);
+          return Reflect.apply(target, self, args);
+        },
+      };
+      Reflect.set(owner, name, new Proxy(original, traps));
+    }
+  };
+  const isFile: Test = (target) => !PRINTING.includes(target);
+  const isForWriting: Test = (_, flags) => {
+    if (typeof flags === 'number') return (flags & WRITE_FLAGS) !== 0;
+    return typeof flags === 'string' && /[wa+]/.test(flags);
+  };
+  forbid(globalThis, ['fetch'], 'opens a connection');
+  forbid(net.Socket.prototype, ['connect'], 'opens a connection');
+  forbid(net.Server.prototype, ['listen'], 'listens for connections');
+  forbid(net.Socket.prototype, ['write', 'end'], 'writes to a connection');
+  forbid(dgram.Socket.prototype, ['bind', 'send'], 'uses a UDP socket');
+  const starts = ['spawn', 'exec', 'execFile'].flatMap(withSync);
+  forbid(childProcess, [...starts, 'fork'], 'starts a process');
+  for (const owner of [fs, fs.promises]) {
+    forbid(owner, [...FILE_CHANGES, 'write', 'writev'].flatMap(withSync), 'changes a file', isFile);
+    forbid(owner, withSync('open'), 'changes a file', isForWriting);
+  }
+  forbid(fs, ['createWriteStream'], 'changes a file');
+  // A module may open a file while it loads, and Node.js does not export the class of the handle.
+  const { open } = fs.promises;
+  fs.promises.open = async (...args) => {
+    const handle = await open(...args);
+    forbid(handle, ['write', 'writev', 'writeFile', 'appendFile', 'truncate'], 'changes a file');
+    return handle;
+  };
+  syncBuiltinESMExports();
+}
+
+function withSync(name: string): string[] {
+  return [name, `${name}Sync`];
+}
+
+function refusalOf({ what, action }: UserStep, deed: string): Error {
+  const stub = (name: string): string => `stubs: { '${name}': () => {} }`;
+  let remedy = 'move that out of the step';
+  if (action !== undefined) {
+    remedy = UNNAMED.includes(action)
+      ? `give the action a name in setup({ actions }), and add ${stub('NAME')}`
+      : `replace the action with ${stub(action)}`;
+  }
+  return usage(`${what} ${deed}, and a simulation does no real I/O; ${remedy}`);
+}
