@@ -22,9 +22,6 @@ export const CLUSTER_VERSION_3 = 3;
 /** The last version whose logs need no record in `log-ids`. */
 export const CLUSTER_VERSION_4 = 4;
 
-/** The first version whose servers understand the frames of a system's reliable links. */
-export const RELIABLE_LINKS_VERSION = 7;
-
 /** Whether this release can read the data of this version. */
 export function isSupportedVersion(version: unknown): version is number {
   if (typeof version !== 'number' || !Number.isInteger(version)) return false;

@@ -1,4 +1,4 @@
-/** No public function ignores an option in silence: `signal` aborts, and unknown names are refused. */
+/** No public function ignores an option: `signal` aborts, and unknown names are refused. */
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import * as conclave from '../../src/index.js';

@@ -103,6 +103,11 @@ export class Supervisor {
     this.#verdict[0] = VERDICT.final;
   }
 
+  /** Does not count the latest crash, because its cause is dealt with in another way. */
+  forgetLastCrash(): void {
+    this.#expiriesMs[this.#expiriesMs.indexOf(Math.max(...this.#expiriesMs))] = 0;
+  }
+
   /** Forgets all crashes, for an explicit restart. */
   reset(): void {
     this.#verdict[0] = VERDICT.reset;

@@ -9,7 +9,9 @@ import { types } from 'node:util';
 const NO_DIGEST = 0;
 /** A double holds this many bytes exactly. */
 const DIGEST_BYTES = 6;
-/** A longer description is replaced by its hash, so that shared objects cannot multiply its size. */
+/**
+ * A longer description is replaced by its hash, so that shared objects cannot multiply its size.
+ */
 const DESCRIPTION_CHARS = 256;
 
 /** Describes the objects that are not data, such as references. Returns undefined for others. */

@@ -1,7 +1,7 @@
 /**
- * Checks the options that public functions receive. A call that ignored an unknown or invalid option
- * could change the wrong data: `list({ match })` would yield every key to a cleanup loop. Every
- * function therefore refuses such an option before it has any effect.
+ * Checks the options that public functions receive. A call that ignored an unknown or invalid
+ * option could change the wrong data: `list({ match })` would yield every key to a cleanup loop.
+ * Every function therefore refuses such an option before it has any effect.
  */
 import { usage } from './errors.js';
 
@@ -48,9 +48,9 @@ const WARNINGS_MAX = 1_000;
 const warned = new Set<string>();
 
 /**
- * Throws `USAGE` for an unknown or invalid option, and for options that are not an object. An option
- * whose value is undefined counts as absent. `where` names the function or the nested object that
- * has the options.
+ * Throws `USAGE` for an unknown or invalid option, and for options that are not an object. An
+ * option whose value is undefined counts as absent. `where` names the function or the nested object
+ * that has the options.
  */
 export function checkOptions<Options extends object>(
   where: string,

@@ -379,7 +379,11 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     const isOutdated = flags & EXPECTED && !this.host.links?.drivers.get(to)?.handles(type);
     if (delivery === undefined || (isOutdated && !splitKeyAddress(delivery.to))) {
       const problem = `since a deploy, no state of '${delivery?.to ?? to}' handles '${type}'`;
-      return { reason: 'ignored', error: new ConclaveError('EVENT_IGNORED', problem) };
+      const remedy = 'deploy a transition for it and retry the message, or discard it';
+      return {
+        reason: 'ignored',
+        error: new ConclaveError('EVENT_IGNORED', `${problem}; ${remedy}`),
+      };
     }
     return this.#pass(delivery);
   }

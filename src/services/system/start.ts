@@ -26,8 +26,9 @@ import {
 import { type BackupSource, Backups } from './application/backup.js';
 import type { HealthMonitor } from './application/health.js';
 import { checkStoredState } from './application/lost-state.js';
-import { place, requirePersist } from './application/placement.js';
+import { type Placement, place, requirePersist } from './application/placement.js';
 import type { SystemDefinition } from './define.js';
+import { OWN_CELLS } from './links/link-host.js';
 import { memberAddress, partitionsOf, threadNames } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { RunningSystem, SystemOptions } from './options.js';
@@ -96,6 +97,8 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
       queueMicrotask(() => application?.onRestart(event.actor));
     }
     if (event.type === 'exited' && placement) reportExit(placement, event);
+    const isRestarting = event.type === 'exited' && event.restartInMs !== undefined;
+    if (isRestarting && placement && !options.supervision) excusePoison(placement, placements);
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   if (typeof options.dataDir === 'string') adoptBackup(resolve(options.dataDir));
@@ -115,8 +118,9 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir);
     const names = threadNames(definition, system.addressOf(''));
     monitor = healthMonitorOf(system.network, placements, names);
+    const isPeer = (name: string): boolean => [...system.servers.peerNames].includes(name);
     const backups = new Backups({ system, dataDir, readers });
-    const opened = { definition, system, names, placements, monitor, backups, counters };
+    const opened = { definition, system, names, placements, monitor, backups, counters, isPeer };
     application = applicationOf(opened);
     const running = runningSystem(opened, application);
     await options.beforeStart?.(system);
@@ -126,6 +130,19 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   } catch (error) {
     await system.close();
     throw error;
+  }
+}
+
+/**
+ * A message that ends its thread soon becomes a dead letter. If those crashes counted, a few such
+ * messages would make all actors of the thread fail.
+ */
+function excusePoison(crashed: Placement, placements: OpenSystem['placements']): void {
+  const { sharedThread, supervisor } = crashed;
+  const all = sharedThread === undefined ? [crashed] : [...placements.values()];
+  const tenants = all.filter((it) => it.sharedThread === sharedThread);
+  if (tenants.some(({ input }) => input.links.own[OWN_CELLS.stepNumber] !== 0)) {
+    supervisor.forgetLastCrash();
   }
 }
 

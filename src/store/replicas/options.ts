@@ -195,8 +195,8 @@ export function sharedSettings(options: RaftOptions): string {
 }
 
 /**
- * Throws `USAGE` unless the options choose either a directory or memory. Without that rule, an unset
- * environment variable as `dataDir` would start a store that loses every acknowledged write.
+ * Throws `USAGE` unless the options choose either a directory or memory. Without that rule, an
+ * unset environment variable as `dataDir` would start a store that loses every acknowledged write.
  */
 export function checkStorage({
   dataDir,

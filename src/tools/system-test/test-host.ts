@@ -1,5 +1,4 @@
 /** Stands in for the `ActorSystem`: it routes messages, and starts, kills and supervises actors. */
-import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { concatenate } from '../../../actors/codec/bytes.js';
 import type { Address, Envelope, Outgoing } from '../../../actors/ports.js';
 import type { ThreadDeath } from '../../runtime/host/actor-thread.js';
@@ -58,7 +57,6 @@ export class TestHost implements SystemHost {
   readonly monitor: Monitor;
   readonly hosted: HostedSystem;
   readonly application: Application;
-  readonly clusterVersion = CLUSTER_VERSION;
   readonly #stubs: TestStubs;
   readonly #options: HostOptions;
   readonly #slots = new Map<Address, Slot>();

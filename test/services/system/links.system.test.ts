@@ -179,6 +179,15 @@ for (const name of ['to', 'box#A']) {
   });
 }
 
+test('links: several messages that end their thread make no actor fail', async (t) => {
+  const system = await starterOf(t, MODULES)('main', SHARED);
+  await system.kill('box');
+  for (const poison of [1, 2, 3, 0]) await send(system, 'box#A', { poison, how: 'exit' });
+  await system.restart('box').catch(() => {});
+  t.same(await seenUpTo(system, 'box#A', 4), [[4, 4]]);
+  t.equal((await lettersOf(system)).length, 3);
+});
+
 test('links: a message that hangs its thread is a dead letter after two restarts', async (t) => {
   const system = await starterOf(t, MODULES)('main');
   const file = join(t.testdir(), 'hangs');
@@ -285,6 +294,13 @@ test('links: an actor without persist on another server gets messages at most on
   t.same(await seenUpTo(b, 'to', 3), [[1, 3]]);
   await b.kill('to');
   await send(a, 'to@b');
+  await isQuiet(a);
+  t.same(await lettersOf(a), []);
+
+  const reliable = await start('b', 'main');
+  await send(a, 'to@b');
+  await send(a, 'application@b');
+  t.same([await seenUpTo(reliable, 'to', 5), reliable.logs()], [[[5, 5]], []]);
   await isQuiet(a);
   t.same(await lettersOf(a), []);
 });

@@ -10,14 +10,22 @@ const parts = { actors: { stock: { machine } }, families: { order: { machine } }
 t.test('requests are listed for each actor, key and event', async (t) => {
   const requests: SystemRequests = {
     stock: ['count', { type: 'restock', send: 'mail', times: 3 }],
-    order: { keys: ['A', '#'], events: [{ send: 'pay', times: 1 }] },
+    order: { keys: ['A', '#'], events: [{ send: 'pay', times: 1, as: 'send', create: false }] },
   };
   const restock = { type: 'restock', send: 'mail', times: 3 };
+  const count = {
+    name: 'stock',
+    address: 'stock',
+    times: Infinity,
+    as: undefined,
+    mayCreate: true,
+  };
+  const pay = { name: 'order', event: { type: 'pay' }, times: 1, as: 'send', mayCreate: false };
   t.same(requestsOf(defineSystem({ ...parts, requests })), [
-    { name: 'stock', address: 'stock', event: { type: 'count' }, times: Infinity },
-    { name: 'stock', address: 'stock', event: restock, times: Infinity },
-    { name: 'order', key: 'A', address: 'order#A', event: { type: 'pay' }, times: 1 },
-    { name: 'order', key: '#', address: 'order#%23', event: { type: 'pay' }, times: 1 },
+    { ...count, event: { type: 'count' } },
+    { ...count, event: restock },
+    { ...pay, key: 'A', address: 'order#A' },
+    { ...pay, key: '#', address: 'order#%23' },
   ]);
   t.same(requestsOf(defineSystem(parts)), []);
 });

@@ -324,7 +324,7 @@ test('keys: a record without one gets it before its invoke runs, and migrate kee
   for (const [src, next, expected] of [
     ['pay', 'pay', 'key 1'],
     [fromPromise(async () => {}), fromPromise(async () => {}), 'key 1'],
-    ['pay', 'mail', undefined],
+    ['pay', 'mail', 'key 1'],
   ]) {
     let count = 0;
     const old = invoking('a', src);
@@ -337,4 +337,19 @@ test('keys: a record without one gets it before its invoke runs, and migrate kee
     const { invokes } = load({ ...invoking('b', next), migrate }, record).state;
     t.same([host.invokes.length, ...invokes.map((it: Any) => it.key)], [2, expected, 'key 2']);
   }
+});
+
+test('keys: an invoke that migrate restarts in its backoff waits, and runs once', async (t) => {
+  const paying = (state: string) => {
+    const invoke = { id: 'charge', src: fromPromise(async () => {}), input: 5 };
+    return specOf({ initial: state, states: { [state]: { invoke } } }, { retries: { charge: {} } });
+  };
+  const old = new TestHost(paying('a')).settle();
+  old.invokes[0]?.settle({ error: new Error('busy') });
+  const migrate = ({ context, inputs }: Any) => ({ value: 'b', context, inputs });
+  const { record } = load({ ...paying('b'), migrate }, old.settle().records.at(-1) as Uint8Array);
+  const host = new TestHost(paying('b'), [record]).settle();
+  const before = host.invokes.length;
+  host.now = 1_000_000;
+  t.same([before, host.turn().settle().invokes.length], [0, 1]);
 });

@@ -205,8 +205,8 @@ test('summary: it names unknown names, untaken events, and results that always p
     ...['busy', 'bsy'].map((tag) => a.hasTag(tag)),
     ...['ask.me', 'pong'].map((type) => a.can({ type })),
   ];
-  function* eventually() {}
-  t.match(search({ actors, invariant, eventually, stubs: { raed: () => {} } }), {
+  const sometimes = { *never() {} };
+  t.match(search({ actors, invariant, sometimes, stubs: { raed: () => {} } }), {
     failures: [],
     untaken: ['o', 'pnig'],
     uncalledStubs: ['raed'],
@@ -215,7 +215,7 @@ test('summary: it names unknown names, untaken events, and results that always p
       /state 'outer.holdng'.*mean 'outer.holding'/,
       /tag 'bsy'.*mean 'busy'/,
       /event 'pong'.*mean 'ping'/,
-      /'eventually' returned a function, a generator/,
+      /'never' returned a function, a generator/,
       /'invariant' returned an array/,
     ],
   });

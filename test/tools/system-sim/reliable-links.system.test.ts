@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
-/** The ideal queues between persistent actors: in the seeds, in a deploy, and under manual faults. */
+/** The ideal queues between persistent actors: in seeds, in a deploy, and under manual faults. */
 import { test } from 'tap';
 import { defineSystem, member, peer, sender } from '../../../src/services/system/index.js';
 import { searchOf } from '../../../src/tools/cli/sim-system.js';

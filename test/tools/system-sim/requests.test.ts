@@ -13,7 +13,7 @@ test('requests: no fault loses or duplicates one, and each has its own sender', 
   const system = defineSystem({
     actors: { other: actorOf({}) },
     families: { room: actorOf({ on }) },
-    requests: { room: { keys: ['A'], events: ['ping'] } },
+    requests: { room: { keys: ['A'], events: [{ send: 'ping', as: 'ask' }] } },
     faults: { crash: false },
   });
   let total = 0;

@@ -65,6 +65,7 @@ test('search: each kind of fault has its effect, and no other', async (t) => {
       if (`${numbers}` !== `${numbers.toSorted()}`) seen.add('unordered');
       if (context.got.some(({ age }: any) => age > 1000)) seen.add('late');
       if (isDown('sink') || isDown('source')) seen.add('down');
+      return true;
     };
     t.same(failuresOf({ actors, eventually, faults: { ...NONE, ...faults } }), []);
     t.same([...seen].sort(), effects, JSON.stringify(faults));

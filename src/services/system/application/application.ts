@@ -1,5 +1,4 @@
 /** An application's calls on a whole system. `startSystem` and `testSystem` share this code. */
-import { RELIABLE_LINKS_VERSION } from '../../../../actors/cluster-version.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
@@ -18,10 +17,7 @@ import { References } from './references.js';
 const DEFAULT_DRAIN = { ms: 2_000, timesMax: 5 };
 
 /** Runs the named actors and the partitions, and routes their messages. */
-export type SystemHost = Pick<
-  ActorSystem,
-  'endpoint' | 'kill' | 'restart' | 'drain' | 'close' | 'clusterVersion'
->;
+export type SystemHost = Pick<ActorSystem, 'endpoint' | 'kill' | 'restart' | 'drain' | 'close'>;
 
 /** A system whose actors may not have started yet. */
 export interface HostedSystem {
@@ -31,6 +27,8 @@ export interface HostedSystem {
   readonly monitor: HealthMonitor;
   /** Only on threads; see `Backups`. */
   readonly backups?: { close(): Promise<void> };
+  /** Whether the system has the address of this other server. */
+  readonly isPeer?: (server: string) => boolean;
   /** See `SYSTEM_COUNTERS`. */
   readonly counters: Int32Array;
 }
@@ -44,9 +42,8 @@ export interface Application {
 
 export function applicationOf(opened: HostedSystem): Application {
   const { system, names, placements, monitor } = opened;
-  const reachesServers = (): boolean => system.clusterVersion >= RELIABLE_LINKS_VERSION;
   const endpoint = system.endpoint(APPLICATION);
-  const references = new References(endpoint, names, placements, reachesServers);
+  const references = new References(endpoint, names, placements, opened.isPeer);
   const command = (method: 'kill' | 'restart'): RunningSystem['kill'] => {
     return async (name, options) => {
       if (method === 'restart' && references.closed !== undefined) throw references.closed;

@@ -23,7 +23,7 @@ export interface NumberedCall extends Required<CallOptions> {
   /** The router's name of the driver, without the name of this server. */
   readonly driver: Address;
   readonly to: Address;
-  /** A message with room for its header. */
+  /** A message with space for its header. */
   readonly payload: Uint8Array;
   readonly key: CallKey | undefined;
   /** Set if the call was sent more than once. */

@@ -55,27 +55,25 @@ export class References {
   closed: ConclaveError | undefined;
   readonly caller: Caller;
   readonly #endpoint: Endpoint;
-  readonly #reachesServers: () => boolean;
   readonly #names: SystemNames;
   readonly #placements: ReadonlyMap<Address, Placement>;
 
-  /** See `LinkHost` for `reachesServers`. */
   constructor(
     endpoint: Endpoint,
     names: SystemNames,
     placements: ReadonlyMap<Address, Placement>,
-    reachesServers: () => boolean,
+    isPeer: (server: string) => boolean = () => false,
   ) {
     this.caller = new Caller(endpoint);
     this.#endpoint = endpoint;
-    this.#reachesServers = reachesServers;
     this.#names = names;
     this.#placements = placements;
     endpoint.onMessage = (envelope) => {
       const control = controlOf(envelope.payload);
       if (control?.kind === 'resend') this.caller.repeat(envelope.from);
-      // Another server has messages for an actor, and asks whether it exists.
-      if (control?.name && !placements.has(control.name)) {
+      // An actor has waiting messages, and asks whether their receiver or its server exists.
+      const server = serverOf(control?.name ?? '').slice(1);
+      if (control?.name && !(server === '' ? placements.has(control.name) : isPeer(server))) {
         const payload = encodeControl({ ...control, kind: 'unknown' });
         endpoint.send({ to: envelope.from, kind: 'custom', payload });
       }
@@ -193,8 +191,8 @@ export class References {
     const wanted = checkedCall(method, options);
     const { timeoutMs, signal, isStrict, mayCreate, idempotencyKey } = wanted;
     const driver = driverOf(this.#names, name);
-    const isNumbered = this.#placements.get(driver)?.persists ?? this.#reachesServers();
-    if (idempotencyKey !== undefined && !isNumbered) throw this.#keyRefusal(driver, name);
+    const isNumbered = this.#placements.get(driver)?.persists ?? true;
+    if (idempotencyKey !== undefined && !isNumbered) throw keyWithoutPersist(name);
     assertEvent(event);
     const key =
       idempotencyKey === undefined ? undefined : callKeyOf(name, idempotencyKey, { method, event });
@@ -222,11 +220,6 @@ export class References {
     const reply = checkedReply(decodeMessage(envelope.payload), name, event, call);
     const from = senderAddress(envelope, routeOf(envelope.payload));
     return withSender(reply, serverOf(from) === '' ? from + suffix : from);
-  }
-
-  #keyRefusal(driver: Address, name: Address): Error {
-    if (this.#placements.has(driver)) return keyWithoutPersist(name);
-    return usage(`'${name}' cannot get an idempotencyKey until all servers are upgraded`);
   }
 
   /** The thread may know before the main thread that the supervisor has given up. */

@@ -289,7 +289,7 @@ export class SnapshotReader {
     }));
   }
 
-  /** Tells the actor that one of its receivers has restarted. */
+  /** Notifies the actor that one of its receivers has restarted. */
   notifyOfRestart(name: Address): void {
     this.#request({ type: 'restarted', name });
   }

@@ -1,16 +1,15 @@
 /**
  * Remembers which numbered calls a persistent driver has taken, and the replies that have not left
- * yet. Both are one row, which is a part of each write that follows a change. Calls that change no
- * state therefore cause no write, and run again if a crash loses their replies.
+ * yet. Each write that follows a change has a row with all numbers and its own replies. Calls that
+ * change no state therefore cause no write, and run again if a crash loses their replies.
  */
 import { decodeCopying, encode } from '../../../../actors/codec/positional.js';
 import type { Address, Outgoing } from '../../../../actors/ports.js';
 import type { CallNumbers } from '../messaging/call-header.js';
 import { STORED_MESSAGE_BYTES_MAX } from '../messaging/messages.js';
 import { ROW, rowKey, rowsOf } from '../storage/link-rows.js';
-import type { Row } from '../storage/rows.js';
+import type { Row, RowKey } from '../storage/rows.js';
 
-export const CALLS_ROW = rowKey(ROW.calls, '');
 /** A reply takes about this much in the row, in addition to its payload. */
 const REPLY_OVERHEAD_BYTES = 160;
 
@@ -31,27 +30,38 @@ type StoredCaller = [name: Address, id: number, floor: number, taken: number[]];
 /** A refusal is no reply for the router, so it has no correlation. */
 type StoredReply = [to: Address, correlation: number | null, payload: Uint8Array];
 
+/** `version` grows with each write, so that a start finds the newest numbers. */
+type StoredRow = [version: number, callers: StoredCaller[], replies: StoredReply[]];
+
 export class CallLog {
   /** The replies that the last incarnation may not have sent. */
   readonly loadedReplies: Outgoing[] = [];
   /** By the router's name of the caller. */
   readonly #callers = new Map<Address, CallerState>();
-  /** The replies that wait for the disk. The first `#sentCount` of them have left. */
-  #replies: Outgoing[] = [];
+  /** The replies that wait for the disk, and are in no row yet. */
+  #unstored: Outgoing[] = [];
+  /** How many replies have waited so far, and how many of those have left. */
+  #waitedCount = 0;
   #sentCount = 0;
+  /** The rows, oldest first. One is needless once `end` replies have left. */
+  readonly #rows: { readonly key: RowKey; readonly end: number }[] = [];
+  #version = 0;
   #hasChanged = false;
 
   constructor(rows: readonly Row[]) {
-    for (const { value } of rowsOf(ROW.calls, rows)) {
-      const [callers, replies] = decodeCopying(value) as [StoredCaller[], StoredReply[]];
-      for (const [name, id, floor, taken] of callers) {
-        this.#callers.set(name, { id, floor, taken, isInOrder: false });
-      }
-      for (const [to, correlation, payload] of replies) {
-        const reply = correlation !== null && ({ rpc: 'reply', correlation } as const);
-        this.loadedReplies.push({ to, kind: 'custom', payload, ...reply });
-      }
-      this.#hasChanged = replies.length > 0;
+    const stored = rowsOf(ROW.calls, rows).map(({ number, value }) => {
+      this.#rows.push({ key: rowKey(ROW.calls, '', number), end: 0 });
+      return decodeCopying(value) as StoredRow;
+    });
+    stored.sort(([a], [b]) => a - b);
+    const [version = 0, callers = []] = stored.at(-1) ?? [];
+    this.#version = version;
+    for (const [name, id, floor, taken] of callers) {
+      this.#callers.set(name, { id, floor, taken, isInOrder: false });
+    }
+    for (const [to, correlation, payload] of stored.flatMap(([, , replies]) => replies)) {
+      const reply = correlation !== null && ({ rpc: 'reply', correlation } as const);
+      this.loadedReplies.push({ to, kind: 'custom', payload, ...reply });
     }
   }
 
@@ -86,37 +96,47 @@ export class CallLog {
 
   /** Call `replySent` for each of these, in the same order. */
   replyWaits(reply: Outgoing): void {
-    this.#replies.push(reply);
+    this.#unstored.push(reply);
+    this.#waitedCount++;
     this.#hasChanged = true;
   }
 
   replySent(): void {
-    if (++this.#sentCount < this.#replies.length) return;
-    this.#replies = [];
-    this.#sentCount = 0;
+    // A reply that has waited only for an earlier write needs no row.
+    if (++this.#sentCount === this.#waitedCount) this.#unstored.length = 0;
   }
 
-  /** Returns the row's new value, or undefined if it has not changed. */
-  takeChange(): Uint8Array | undefined {
-    if (!this.#hasChanged) return undefined;
-    this.#replies.splice(0, this.#sentCount);
-    this.#sentCount = 0;
-    const replies: StoredReply[] = [];
-    let room = STORED_MESSAGE_BYTES_MAX;
-    for (const { to, correlation = null, payload } of this.#replies) {
-      // If a crash loses a reply that did not fit, its call times out.
-      const bytes = payload.length + REPLY_OVERHEAD_BYTES;
-      if (bytes > room) continue;
-      room -= bytes;
-      replies.push([to, correlation, payload as Uint8Array]);
-    }
+  /** Adds the changes to a write. The new row replaces one whose replies have left. */
+  store(setRow: (key: RowKey, value: Uint8Array | undefined) => void): void {
+    if (!this.#hasChanged) return;
+    const needed = this.#rows.findIndex(({ end }) => end > this.#sentCount);
+    const needless = this.#rows.splice(0, needed < 0 ? this.#rows.length : needed);
+    const version = ++this.#version;
+    const key = needless.pop()?.key ?? rowKey(ROW.calls, '', version);
+    for (const row of needless) setRow(row.key, undefined);
+    const replies = storedReplies(this.#unstored);
+    this.#unstored = [];
+    this.#rows.push({ key, end: this.#waitedCount });
     // The next write removes these replies.
-    this.#hasChanged = replies.length > 0;
+    this.#hasChanged = replies.length > 0 || this.#rows.length > 1;
     const callers = Array.from(this.#callers, ([name, { id, floor, taken }]): StoredCaller => {
       return [name, id, floor, taken];
     });
-    return encode([callers, replies]);
+    setRow(key, encode([version, callers, replies] satisfies StoredRow));
   }
+}
+
+/** If a crash loses a reply that did not fit into the row, its call times out. */
+function storedReplies(replies: readonly Outgoing[]): StoredReply[] {
+  const stored: StoredReply[] = [];
+  let freeBytes = STORED_MESSAGE_BYTES_MAX;
+  for (const { to, correlation = null, payload } of replies) {
+    const bytes = payload.length + REPLY_OVERHEAD_BYTES;
+    if (bytes > freeBytes) continue;
+    freeBytes -= bytes;
+    stored.push([to, correlation, payload as Uint8Array]);
+  }
+  return stored;
 }
 
 /** Returns false if the ranges have the number already. */

@@ -28,7 +28,7 @@ import {
 } from '../messaging/messages.js';
 import type { Outbox } from '../outbox.js';
 import type { Row, RowKey } from '../storage/rows.js';
-import { CALLS_ROW, CallLog } from './call-log.js';
+import { CallLog } from './call-log.js';
 import { fatalCallsIn, markCall } from './call-marks.js';
 import { IdempotencyKeys, KEYS_BYTES_MAX, type UsedKey } from './idempotency-keys.js';
 
@@ -90,7 +90,7 @@ export class Calls {
     this.#log = spec.persist && marks ? new CallLog(rows) : undefined;
     this.#keys = new IdempotencyKeys(driver, rows, spec.idempotencyKeyTtlMs);
     this.#fatalCalls = marks === undefined ? new Set() : fatalCallsIn(marks);
-    for (const reply of this.#log?.loadedReplies.splice(0) ?? []) {
+    for (const reply of this.#log?.loadedReplies ?? []) {
       if (driver.isRestart || reply.to.includes('@')) driver.send(reply);
     }
   }
@@ -98,7 +98,10 @@ export class Calls {
   receive(envelope: Envelope, delivery: Delivery): void {
     const { from, correlation, payload } = envelope;
     const header = readCallHeader(payload);
+    const wasInOrder = this.#log?.isInOrder(from);
     const arrival = header && this.#log?.take(from, header);
+    if (header && !wasInOrder && arrival !== 'early' && from.includes('@'))
+      this.#repeatReplies(from);
     const call = { envelope, delivery };
     const used = header?.key && this.#keys.find(header.key.token);
     if (arrival === 'early') this.#askToRepeat(from, header?.floor);
@@ -151,8 +154,7 @@ export class Calls {
   seal(): void {
     if (this.#driver.outbox.unwritten === undefined) return;
     this.#keys.expireSome();
-    const value = this.#log?.takeChange();
-    if (value !== undefined) this.#driver.setRow(CALLS_ROW, value);
+    this.#log?.store(this.#driver.setRow);
   }
 
   #run({ envelope, delivery }: Call): Rejection | undefined {
@@ -171,7 +173,7 @@ export class Calls {
       this.#refuse(call, keyWithoutPersist(delivery.to));
       return;
     }
-    if (!this.#keys.hasRoom()) {
+    if (!this.#keys.hasSpace()) {
       const space = `the ${KEYS_BYTES_MAX / 2 ** 20} MiB for idempotency keys are used up`;
       const problem = `'${delivery.to}' takes no new key, because ${space}`;
       const remedy = 'try again when some have expired, or lower idempotencyKeyTtlMs';
@@ -217,6 +219,12 @@ export class Calls {
       if (waiters.every((it) => this.#log?.hasEnded(it.from, it))) this.#waiters.delete(tag);
     }
     this.#sweepAtSize = Math.max(this.#sweepAtSize, 2 * this.#waiters.size);
+  }
+
+  /** At the start, the caller's server may not have been connected yet. */
+  #repeatReplies(to: Address): void {
+    for (const reply of this.#log?.loadedReplies ?? [])
+      if (reply.to === to) this.#driver.send(reply);
   }
 
   /** All early calls of one moment have the same floor, so the caller gets one request. */

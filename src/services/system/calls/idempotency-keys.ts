@@ -54,8 +54,8 @@ export class IdempotencyKeys {
     for (const key of keys.sort((a, b) => a.createdMs - b.createdMs)) this.#append(key);
   }
 
-  /** Deletes expired keys until there is room. No key is forgotten early. */
-  hasRoom(): boolean {
+  /** Deletes expired keys until there is space. No key is forgotten early. */
+  hasSpace(): boolean {
     while (this.#bytes >= KEYS_BYTES_MAX) if (!this.#expireOldest()) return false;
     return true;
   }

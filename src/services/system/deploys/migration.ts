@@ -213,7 +213,7 @@ function withInvokes(
     const replacesOutcome = record.invokes.some((it) => it.id === id && it.outcome);
     if (input !== undefined && (replacesOutcome || !ended.includes(id))) {
       const restarted = { id, src: String(declared.src), input };
-      invokes.push({ ...restarted, ...takeKey(replaced, restarted) });
+      invokes.push({ ...takeReplaced(replaced, restarted), ...restarted });
     } else if (!ended.includes(id)) {
       const problem = `migrate does not say whether the new invoke '${id}' should start`;
       const start = `inputs: { '${id}': INPUT } to start it (null for no input)`;
@@ -224,18 +224,21 @@ function withInvokes(
 }
 
 /**
- * A restarted invoke may be the same payment as a `replaced` one, so it takes the key of the one
- * with its logic. Of several, it prefers the one with its input or its id. The name of inline logic
- * changes with its state, so all inline logic counts as the same.
+ * A restarted invoke may be the same payment as a `replaced` one, and then continues with that
+ * one's key and attempts. It is the one whose input `migrate` has passed on, even under another
+ * name, or else one with the same logic. The name of inline logic changes with its state, so all
+ * inline logic counts as the same.
  */
-function takeKey(replaced: Invoke[], { id, src, input }: Invoke): Pick<Invoke, 'key'> {
+function takeReplaced(replaced: Invoke[], { id, src, input }: Invoke): Partial<Invoke> {
   const isInline = (name: string): boolean => name.startsWith('xstate.invoke.');
-  const candidates = replaced.filter((it) => it.src === src || (isInline(it.src) && isInline(src)));
+  const sameLogic = replaced.filter((it) => it.src === src || (isInline(it.src) && isInline(src)));
   const pending =
-    candidates.find((it) => it.input === input && Object(input) === input) ??
-    candidates.find((it) => it.id === id) ??
-    candidates[0];
-  if (pending?.key === undefined) return {};
+    replaced.find((it) => it.input === input && Object(input) === input) ??
+    sameLogic.find((it) => it.id === id) ??
+    sameLogic[0] ??
+    replaced.find((it) => Object.is(it.input, input) && it.outcome === undefined);
+  if (pending === undefined) return {};
   replaced.splice(replaced.indexOf(pending), 1);
-  return { key: pending.key };
+  const { outcome: _, ...kept } = pending;
+  return kept;
 }

@@ -58,8 +58,6 @@ export interface LinkHost {
   readonly memory: LinkMemory;
   /** False if the network loses frames only while their receiver is down, as in `testSystem`. */
   readonly probes: boolean;
-  /** False while another server may run a release that has no reliable links. */
-  reachesServers(): boolean;
   warn(event: string, message: string, fields: Readonly<Record<string, unknown>>): void;
 }
 

@@ -16,7 +16,7 @@
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import { limit } from '../../../../machines/limits.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
-import { serverOf, withoutServer } from '../messaging/addresses.js';
+import { APPLICATION, serverOf, withoutServer } from '../messaging/addresses.js';
 import { controlOf, DELAYED, EXPECTED, packetOf } from '../messaging/frames.js';
 import type { KeptMessage } from '../storage/link-rows.js';
 import type { Row } from '../storage/rows.js';
@@ -73,7 +73,8 @@ export class Links {
     const name = serverOf(to) === names.server ? withoutServer(to) : to;
     const local = host.drivers.get(name);
     // An actor on another server says itself whether it is reliable; see `Receivers.decline`.
-    if (!(local?.isReliable ?? (name.includes('@') && host.reachesServers()))) return false;
+    const isRemoteActor = name.includes('@') && withoutServer(name) !== APPLICATION;
+    if (!(local?.isReliable ?? isRemoteActor)) return false;
     const flags = local?.handles(type) ? EXPECTED : 0;
     this.#senders.send(name, { payload: payload as Uint8Array, flags });
     return true;

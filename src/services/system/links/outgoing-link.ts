@@ -8,6 +8,7 @@ import { limit } from '../../../../machines/limits.js';
 import {
   encodeControl,
   encodePacket,
+  INTERRUPTED,
   type LinkMessage,
   messagesOf,
   numbersOf,
@@ -15,7 +16,7 @@ import {
   packetFrame,
   RESENT,
 } from '../messaging/frames.js';
-import { encodeNumbers, ROW, ROW_OVERHEAD_BYTES, rowKey } from '../storage/link-rows.js';
+import { encodeNumbers, numberAt, ROW, ROW_OVERHEAD_BYTES, rowKey } from '../storage/link-rows.js';
 import type { RowKey } from '../storage/rows.js';
 import type { LinkDriver } from './link-host.js';
 
@@ -50,8 +51,8 @@ export class OutgoingLink {
   open: LinkMessage[] = [];
   /** The ticks of the link timer since the last progress. */
   silentTicks = 0;
-  /** The position of the receiver, if it has last answered that its links are lossy. */
-  declinedAt: number | undefined;
+  /** The receiver has last answered that its links are lossy. */
+  isDeclined = false;
   readonly #driver: LinkDriver;
   readonly #totals: OutgoingTotals;
   /** The position of a local receiver in `LinkMemory.outgoingTo`. */
@@ -70,6 +71,8 @@ export class OutgoingLink {
    * sender with an old or a deleted log does not reuse numbers that its receiver has seen.
    */
   #floor: number;
+  /** The receiver has not taken the last message, so the next packet names no predecessor. */
+  #isInterrupted = false;
   /** The `received` of the last gap that was repaired. */
   #repaired = -1;
 
@@ -85,13 +88,16 @@ export class OutgoingLink {
     return this.#oldest !== undefined;
   }
 
-  loadLast(last: number): void {
-    this.#last = Math.max(this.#last, last);
+  /** Reads the row `sent`. Call this before `loadPacket`. */
+  loadLast(row: Uint8Array): void {
+    this.#last = numberAt(row);
+    this.#isInterrupted = numberAt(row, 1) === 1;
   }
 
   /** Call this in the order of the packets' numbers. */
   loadPacket(bytes: Uint8Array): void {
-    this.loadLast(this.#append(bytes, 'loaded').last);
+    this.#last = Math.max(this.#last, this.#append(bytes, 'loaded').last);
+    this.#isInterrupted = false;
   }
 
   /** Turns the messages of this turn into rows. Returns a function to call once they are stored. */
@@ -99,7 +105,9 @@ export class OutgoingLink {
     const packets: Packet[] = [];
     for (const messages of inPackets(this.open)) {
       const first = Math.max(this.#last + 1, this.#floor);
-      const packet = this.#append(encodePacket(this.#last, first, messages), 'unstored');
+      const previous = this.#isInterrupted ? INTERRUPTED : this.#last;
+      this.#isInterrupted = false;
+      const packet = this.#append(encodePacket(previous, first, messages), 'unstored');
       this.#last = packet.last;
       this.#driver.setRow(packet.key, packet.bytes);
       packets.push(packet);
@@ -148,7 +156,13 @@ export class OutgoingLink {
    * Gives up the packets up to the message `last`, and returns their messages after `position`. The
    * caller must store their removal with `writeTrims`.
    */
-  withdraw(position: number, last = Infinity): LinkMessage[] {
+  giveUp(position: number, last = Infinity): LinkMessage[] {
+    const messages = this.#withdraw(position, last);
+    if (!this.hasPackets) this.#isInterrupted = true;
+    return messages;
+  }
+
+  #withdraw(position: number, last = Infinity): LinkMessage[] {
     const withdrawn: LinkMessage[] = [];
     while (this.#oldest !== undefined && this.#oldest.last <= last) {
       const { bytes, first } = this.#shift();
@@ -162,7 +176,11 @@ export class OutgoingLink {
     if (this.#trimmed.length === 0) return;
     for (const key of this.#trimmed) this.#driver.setRow(key, undefined);
     this.#trimmed = [];
-    if (!this.hasPackets) this.#driver.setRow(rowKey(ROW.sent, this.to), encodeNumbers(this.#last));
+    if (!this.hasPackets)
+      this.#driver.setRow(
+        rowKey(ROW.sent, this.to),
+        encodeNumbers(this.#last, Number(this.#isInterrupted)),
+      );
   }
 
   /**
@@ -171,7 +189,7 @@ export class OutgoingLink {
    */
   #continueAfter(position: number): void {
     while (this.#oldest?.stage === 'loaded') this.#shift();
-    this.open = this.withdraw(0).concat(this.open);
+    this.open = this.#withdraw(0).concat(this.open);
     this.#floor = Math.max(this.#floor, position + 1);
   }
 

@@ -8,6 +8,7 @@ import { LINK_GAP_EVENT } from '../../../runtime/host/control-protocol.js';
 import {
   type Control,
   encodeControl,
+  INTERRUPTED,
   type LinkMessage,
   messagesOf,
   numbersOf,
@@ -100,10 +101,11 @@ export class Receivers {
     const isResent = (flags & RESENT) !== 0;
     const packet = { previous, first, last, messages: messagesOf(bytes), isResent };
     // The predecessor of the sender's oldest packet will never come.
-    if (previous > link.received && (flags & OLDEST) === 0) {
+    if (previous > Math.max(link.received, INTERRUPTED) && (flags & OLDEST) === 0) {
       if (link.early.size < WINDOW_PACKETS_MAX()) link.early.set(previous, packet);
     } else {
-      if (previous !== link.received && first > link.received) this.#reportGap(link, previous);
+      const isExpected = previous === link.received || previous === INTERRUPTED;
+      if (!isExpected && first > link.received) this.#reportGap(link, previous);
       for (let it: ArrivedPacket | undefined = packet; it; it = link.early.get(it.last)) {
         link.early.delete(it.previous);
         link.packets.push(it);

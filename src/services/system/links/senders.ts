@@ -4,7 +4,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { APPLICATION, ownerOf, serverOf, withoutServer } from '../messaging/addresses.js';
 import { type Control, encodeControl, type LinkMessage } from '../messaging/frames.js';
-import { type KeptMessage, numberAt, ROW, rowsOf } from '../storage/link-rows.js';
+import { type KeptMessage, ROW, rowsOf } from '../storage/link-rows.js';
 import type { Row } from '../storage/rows.js';
 import type { LinkDriver } from './link-host.js';
 import { OutgoingLink, type OutgoingTotals } from './outgoing-link.js';
@@ -13,6 +13,13 @@ export const LINK_TIMER = 'links';
 const TICK_MICROS = 50_000;
 /** A link without progress gets a probe after 2, 4 and 8 ticks, and then at this interval. */
 const PROBE_TICKS_MAX = 16;
+
+/**
+ * After the first time, the messages to a receiver that was last lossy are dropped, so that they do
+ * not pile up while it is down. After the second, those to a server that is not among the peers
+ * become dead letters. The application may add a peer after the start.
+ */
+const SILENCE_MICROS = { lossyReceiver: 3_000_000, unknownServer: 60_000_000 };
 
 export class Senders {
   readonly totals: OutgoingTotals = { messages: 0, bytes: 0 };
@@ -37,7 +44,7 @@ export class Senders {
     const { outgoingTo } = driver.host.memory;
     if (outgoingTo.some((it) => it !== 0)) outgoingTo.fill(0);
     for (const { name, value } of rowsOf(ROW.sent, rows)) {
-      this.#link(name).loadLast(numberAt(value));
+      this.#link(name).loadLast(value);
     }
     for (const { name, value } of rowsOf(ROW.packet, rows)) {
       this.#link(name).loadPacket(value);
@@ -96,7 +103,7 @@ export class Senders {
     if (kind === 'unknown') this.#abandon(link);
     else if (kind === 'declined') this.#release(link, position, received);
     else {
-      link.declinedAt = undefined;
+      link.isDeclined = false;
       link.acknowledge(position);
       if (link.open.length > 0) this.#open(link);
       if (kind === 'gap') link.repairGap(received);
@@ -124,23 +131,27 @@ export class Senders {
   }
 
   #probe(link: OutgoingLink): void {
-    // Messages to a lossy receiver must not pile up while it is down.
-    if (link.declinedAt !== undefined) {
-      this.#release(link, link.declinedAt, Infinity);
+    const silentMicros = link.silentTicks * TICK_MICROS;
+    if (link.isDeclined && silentMicros >= SILENCE_MICROS.lossyReceiver) {
+      link.giveUp(0);
+      link.writeTrims();
       return;
     }
     link.probe();
     const server = serverOf(link.to);
     if (server === '') return;
     const question = { kind: 'probe', position: 0, received: 0 } as const;
-    const name = withoutServer(link.to);
-    this.#driver.send(APPLICATION + server, encodeControl({ ...question, name }));
+    const ask = (to: Address, name: Address): void => {
+      this.#driver.send(to, encodeControl({ ...question, name }));
+    };
+    ask(APPLICATION + server, withoutServer(link.to));
+    if (silentMicros >= SILENCE_MICROS.unknownServer) ask(APPLICATION, link.to);
   }
 
   /** Sends the messages of packets as a lossy link does: at most once. */
   #release(link: OutgoingLink, position: number, last: number): void {
-    link.declinedAt = position;
-    const messages = link.withdraw(position, last);
+    link.isDeclined = true;
+    const messages = link.giveUp(position, last);
     link.writeTrims();
     this.#driver.outbox.whenStored(() => {
       for (const { payload } of messages) this.#driver.send(link.to, payload);
@@ -150,7 +161,7 @@ export class Senders {
   #abandon(link: OutgoingLink): void {
     const { to } = link;
     const error = unknownReceiver(to);
-    for (const message of link.withdraw(0)) {
+    for (const message of link.giveUp(0)) {
       this.#onUndeliverable({ ...message, from: this.#driver.name, to }, error);
     }
     link.writeTrims();
@@ -183,5 +194,6 @@ export class Senders {
 /** `to` is the router's name of the receiver. */
 export function unknownReceiver(to: Address): ConclaveError {
   const name = ownerOf(withoutServer(to)) + serverOf(to);
-  return new ConclaveError('NO_SUCH_ACTOR', `the system has no actor or family '${name}'`);
+  const remedy = 'put it back and retry the message, unless it was handled before a crash';
+  return new ConclaveError('NO_SUCH_ACTOR', `there is no actor or family '${name}'; ${remedy}`);
 }

@@ -187,5 +187,6 @@ export function mayBeReliable(
     reliable.has(memberOf(it)?.family ?? withoutServer(it));
   const isRemote = serverOf(to) !== '' && serverOf(to) !== server;
   const { receiver = to } = splitKeyAddress(to) ?? {};
-  return isReliable(from) && !isReplyAddress(receiver) && (isRemote || isReliable(receiver));
+  const isCaller = isReplyAddress(receiver) || withoutServer(receiver) === APPLICATION;
+  return isReliable(from) && !isCaller && (isRemote || isReliable(receiver));
 }

@@ -32,6 +32,9 @@ export const EXPECTED = 1;
 /** The message was held, or was a dead letter. A receiver that has finished must not ignore it. */
 export const DELAYED = 2;
 
+/** The `previous` of a packet after messages that the sender has given up. */
+export const INTERRUPTED = 1;
+
 export interface LinkMessage {
   /** A message of `messages.ts`. */
   readonly payload: Uint8Array;
@@ -56,7 +59,7 @@ const CONTROL_KINDS = [
   'status',
   /** The receiver's links are lossy. It will never take the packets up to `received`. */
   'declined',
-  /** Asks for a status. Sent to the application of a server, it asks whether `name` exists. */
+  /** Asks for a status. Sent to an application, it asks whether `name` or its server exists. */
   'probe',
   /** The server's module has no actor or partition `name`. */
   'unknown',

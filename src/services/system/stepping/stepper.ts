@@ -452,7 +452,7 @@ export class MachineStepper {
       if (params.delay === undefined) this.#send(to, event);
       else {
         // This reports a bad value now, and not when the timer fires.
-        encodeMessage('event', event);
+        this.#encode(to, event);
         this.#delay(params, { to });
       }
     } else {
@@ -469,7 +469,10 @@ export class MachineStepper {
   }
 
   #send(to: Address, event: AnyEventObject): void {
-    if (this.#effects === undefined) return;
+    this.#effects?.push({ type: 'send', to, event, payload: this.#encode(to, event) });
+  }
+
+  #encode(to: Address, event: AnyEventObject): Uint8Array {
     const payload = encodeMessage('event', event);
     const { host, name } = this.#options;
     if (payload.length > STORED_MESSAGE_BYTES_MAX && mayBeReliable(host.names, name, to)) {
@@ -478,7 +481,7 @@ export class MachineStepper {
         `${problem}, the limit between persistent actors; send the name of a file instead`,
       );
     }
-    this.#effects.push({ type: 'send', to, event, payload });
+    return payload;
   }
 
   #sendToInvoke(id: string, params: SendParams): void {
@@ -559,8 +562,7 @@ export class MachineStepper {
     if (host.newInvokeKey !== undefined) invoke.key ??= host.newInvokeKey(name);
     if (host.slots?.limitOf(invoke) !== undefined) invoke.sinceMs ??= host.unixMs();
     this.#invokes.set(invoke, this.#standIn(child));
-    const isWaiting = invoke.attempt !== undefined && this.attemptTimerOf(invoke, 'next');
-    if (!isWaiting) this.#startAttempt(invoke);
+    if (this.attemptTimerOf(invoke, 'next') === undefined) this.#startAttempt(invoke);
     // A machine can reach the child through `snapshot.children`.
     child.send = (event) => {
       if (this.#effects === undefined) this.#options.sendLate(event, invoke);

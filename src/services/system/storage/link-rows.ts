@@ -14,7 +14,7 @@ import { LINK_KEY, type Row, type RowKey } from './rows.js';
 export const ROW = {
   /** A packet of `frames.ts` that has no acknowledgment. The number is its first message's. */
   packet: '>',
-  /** The number of the last message to a receiver. A later packet makes it outdated. */
+  /** The number of the last message to a receiver, and 1 if it was given up. A packet is newer. */
   sent: '=',
   /** The number of the last message from a sender whose step is stored. */
   position: '<',

@@ -1,7 +1,6 @@
 /** The `MachineHost` of a worker thread. */
 
 import { randomUUID } from 'node:crypto';
-import { RELIABLE_LINKS_VERSION } from '../../../../actors/cluster-version.js';
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import type { MailboxWatcher, PortContext, ThreadContext } from '../../../runtime/host/binding.js';
 import { processClock } from '../../../runtime/host/clock.js';
@@ -203,8 +202,6 @@ function linkHostOf(
     drivers,
     memory: input.links,
     probes: true,
-    reachesServers: () =>
-      (context.thread as ThreadContext).clusterVersion() >= RELIABLE_LINKS_VERSION,
     warn: (...line) => report('warn', ...line),
   };
 }

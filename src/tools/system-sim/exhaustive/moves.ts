@@ -381,7 +381,7 @@ export function sendsOf({
   return creation === undefined ? sends : [...creation.result.sends, ...sends];
 }
 
-/** Returns the messages before a crash at this position, and the reliable ones, which are stored. */
+/** Returns the messages before a crash at this position, and the stored, reliable ones. */
 function leftAtCrash(sends: readonly Message[], position: number): Message[] {
   return sends.filter(({ link }, at) => at < position || link.isReliable);
 }

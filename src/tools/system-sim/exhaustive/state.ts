@@ -35,7 +35,8 @@
  *
  * A message or a request to an absent member creates it in the same move, as in `Partition`. With
  * `membersMax`, the transition counts the members, and allows either that move or a refusal. No
- * check sees a dead letter, so the refusal only removes the message. With `expireAfterMs`, a finished member has one timer, which removes it. A crash does not reset it.
+ * check sees a dead letter, so the refusal only removes the message. With `expireAfterMs`, a
+ * finished member has one timer, which removes it. A crash does not reset it.
  *
  * A crash or a restart is a move of the family, and changes all members (`family-crashes.ts`).
  * After a restart, each stored member starts in a move of its own. The members' timers and starts

@@ -41,9 +41,29 @@ test('requests: each listed one has one sender, which can get a reply', (t) => {
   const ping = { actions: [note, x.sendTo(sender, { type: 'pong' })] };
   const actors = { a: actor({ context: { callers: [] }, on: { ping } }) };
   const invariant = ({ a }: any) => a.context.callers.length < 2;
-  t.match(explored({ actors, invariant, requests: { a: ['ping'] } }), COMPLETE);
-  const twice = { actors, invariant, requests: { a: ['ping', 'ping'] } };
+  const exploredWith = (...a: object[]) => explored({ actors, invariant, requests: { a } });
+  const [ask, send] = ['ask', 'send'].map((as) => ({ send: 'ping', as })) as [object, object];
+  t.match(exploredWith({ ...ask, times: 1 }), COMPLETE);
+  t.match(exploredWith(send, send), COMPLETE, 'all sends have one sender');
+  t.match(exploredWith(ask), { verdict: 'finished', limits: [/stores the sender of an ask/] });
+  t.match(exploredWith({ send: 'ping', times: 2 }), { verdict: 'failed' }, 'it tries both calls');
+  const twice = { actors, invariant, requests: { a: [ask, ask] } };
   t.match(storyFound(twice), /gets ping from application#1.*replies pong.*application#2/);
+  t.end();
+});
+
+test('requests: one with create: false reaches only a member that exists', (t) => {
+  const on = {
+    add: { actions: x.assign({ items: 1 }) },
+    pay: { actions: x.assign({ paid: true }) },
+  };
+  const invariant = (_: any, { families }: any) =>
+    [...families.f.values()].every(({ context }: any) => !context.paid || context.items === 1);
+  const exploredWith = (create: boolean) => {
+    const requests = { f: { keys: ['A'], events: ['add', { send: 'pay', create }] } };
+    return explored({ families: { f: actor({ context: {}, on }) }, requests, invariant });
+  };
+  t.match([exploredWith(false), exploredWith(true)], [COMPLETE, { verdict: 'failed' }]);
   t.end();
 });
 
