@@ -289,11 +289,11 @@ export class Rsm implements RaftService {
     }
     if (this.#leads && this.isCurrent) {
       const entries = work?.drive(turn.now, timers) ?? [];
-      for (const entry of [...entries, ...this.#upgrades.entriesAt(turn.now)]) {
-        taken.proposals.push({ ...WORK_CALLER, entry });
-      }
+      for (const entry of entries) taken.proposals.push({ ...WORK_CALLER, entry });
     }
-    const proposals = this.#leads ? this.#stampable(taken.proposals, logger) : taken.proposals;
+    const proposals = this.#leads
+      ? this.#stampable(taken.proposals, turn.now, logger)
+      : taken.proposals;
     if (proposals.length > 0) {
       const shortage = this.#shortages.worstAt(turn.now);
       const machine = this.#time.canStamp ? this.replicated.machine : undefined;
@@ -327,6 +327,7 @@ export class Rsm implements RaftService {
     const reads = isRead ? this.#reads.drop(waiters as readonly ReadWaiter[]) : undefined;
     const callers = reads ?? (waiters as readonly Caller[]);
     this.#refuse(callers, status, leader);
+    if (!callers.every(isClient)) this.#upgrades.checkAgain();
     if (callers.some(isTimeEntry)) {
       this.#time.dropped();
       this.#refuse(this.#reads.takeOverdue(), status, leader);
@@ -508,6 +509,7 @@ export class Rsm implements RaftService {
    */
   #caughtUp(): void {
     this.#time.caughtUp();
+    this.#upgrades.checkAgain();
     this.#host.work?.arrived?.();
     if (this.#held.length > 0 || this.#time.wasSet) this.#host.complete('clock', 'caughtUp');
   }
@@ -591,13 +593,16 @@ export class Rsm implements RaftService {
    * Returns the proposals for this turn. They are held until the leader knows the log time, and
    * while a backup has paused the group.
    */
-  #stampable(fresh: Proposal[], logger: LoggerPort): readonly Proposal[] {
+  #stampable(fresh: Proposal[], now: Micros, logger: LoggerPort): readonly Proposal[] {
     const time = this.#time;
     if (!time.canStamp || this.#backups.isPaused) {
       for (const proposal of fresh) this.#hold(proposal);
       return [];
     }
     const proposals = this.#held.length === 0 ? fresh : [...this.#takeHeld(), ...fresh];
+    const upgrades = this.#upgrades.entriesAt(now);
+    if (upgrades.length > 0)
+      proposals.unshift(...upgrades.map((entry) => ({ ...WORK_CALLER, entry })));
     if (proposals.length === 0 && !this.#mustRecordClock()) return proposals;
     const entry = time.prepare(logger);
     if (entry !== undefined) proposals.unshift({ ...TIME_CALLER, entry });

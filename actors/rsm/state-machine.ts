@@ -112,6 +112,12 @@ export interface StateMachine {
    */
   upgradeCommands?(clusterVersion: number): readonly Uint8Array[];
   /**
+   * Increases when a group starts to serve a shard, which may need `upgradeCommands`. It is not
+   * replicated state.
+   * @internal
+   */
+  readonly arrivalCount?: number;
+  /**
    * The leader calls this for each command that it proposes during a shortage. If `apply`
    * would refuse the command, it returns a small command that `apply` refuses with the same result.
    * Otherwise it returns `command`. It must not change the state, and may throw `MalformedMessage`.

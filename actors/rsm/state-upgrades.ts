@@ -7,7 +7,7 @@ import type { Micros } from '../ports.js';
 import type { StateMachine } from './state-machine.js';
 import { encodeCommand } from './wire.js';
 
-/** The leader asks its state machine at most this often. An idle leader does not ask. */
+/** While nothing has changed, the leader asks its state machine at most this often. */
 const CHECK_MICROS = 1_000_000;
 const NO_ENTRIES: readonly Uint8Array[] = [];
 
@@ -15,17 +15,34 @@ export class StateUpgrades {
   readonly #machine: StateMachine;
   readonly #clusterVersion: () => number;
   #nextCheck: Micros = 0;
+  /** The cluster version and the machine's `arrivalCount` at the last check. */
+  #checkedVersion = 0;
+  #checkedArrivals: number | undefined;
 
   constructor(machine: StateMachine, clusterVersion: () => number = () => CLUSTER_VERSION) {
     this.#machine = machine;
     this.#clusterVersion = clusterVersion;
   }
 
-  /** Called in each turn of an up-to-date leader. Returns the entries to propose. */
+  /** Call this when a replica starts to lead, or if its proposals were refused. */
+  checkAgain(): void {
+    this.#nextCheck = 0;
+  }
+
+  /**
+   * Called in each turn in which a leader can propose. The returned entries must precede the other
+   * proposals of the turn. A new store or shard is then converted before it executes a client's
+   * write, because the client first needs the reply that opens its session.
+   */
   entriesAt(now: Micros): readonly Uint8Array[] {
-    if (now < this.#nextCheck) return NO_ENTRIES;
+    const version = this.#clusterVersion();
+    const { arrivalCount } = this.#machine;
+    const isUnchanged = version === this.#checkedVersion && arrivalCount === this.#checkedArrivals;
+    if (isUnchanged && now < this.#nextCheck) return NO_ENTRIES;
     this.#nextCheck = now + CHECK_MICROS;
-    const commands = this.#machine.upgradeCommands?.(this.#clusterVersion()) ?? [];
+    this.#checkedVersion = version;
+    this.#checkedArrivals = arrivalCount;
+    const commands = this.#machine.upgradeCommands?.(version) ?? [];
     return commands.map((command) => encodeCommand([command]));
   }
 }

@@ -95,6 +95,8 @@ export class GroupMachine implements StateMachine {
   readonly times: ShardTimes;
   /** Not replicated. The leader's `Mover` feeds it. */
   readonly meter: LoadMeter;
+  /** @internal */
+  arrivalCount = 0;
 
   constructor(options: GroupOptions) {
     this.#options = options;
@@ -432,6 +434,7 @@ export class GroupMachine implements StateMachine {
   }
 
   #adopt({ serving }: ShardSlot, context: ApplyContext): void {
+    if (serving !== undefined) this.arrivalCount++;
     this.times.adopt(serving, context);
     serving?.machine.leaderChanged?.();
   }
