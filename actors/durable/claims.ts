@@ -30,7 +30,7 @@ import {
   VOTER_FULL,
   type WATCH,
 } from './protocol.js';
-import { ignoresMessages, isHeld, NONE, rowHandedOver } from './rows.js';
+import { hasDueMessage, ignoresMessages, NONE, rowHandedOver, withAwaited } from './rows.js';
 import { REPLY_BYTES, type ShardState } from './shard-state.js';
 
 export function watch(
@@ -93,8 +93,10 @@ function claim(
   const { host, untilMicros } = lease;
   const claims: View[] = [];
   let bytes = 0;
-  for (const row of claimable(shard, request, lease)) {
-    const needsStep = row.timerMicros <= shard.nowMicros || (row.inbox.length > 0 && !isHeld(row));
+  for (const due of claimable(shard, request, lease)) {
+    // A row from before the upgrade may be due only for messages that must now wait.
+    const row = shard.isUpgraded ? withAwaited(due) : due;
+    const needsStep = row.timerMicros <= shard.nowMicros || hasDueMessage(row);
     const mark = [CLAIMED, ABANDONED].includes(row.reservedFor) ? ABANDONED : CLAIMED;
     const isMarked = marks && needsStep && row.reservedMicros <= shard.nowMicros;
     const staysQueued = needsStep && waitsForCapacity(row, request.machines);

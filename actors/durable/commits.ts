@@ -5,15 +5,18 @@ import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { SCARCE_RESOURCES } from '../rsm/shortage.js';
 import { queueOf } from './backlogs.js';
 import { emptyHistory, type History, historyAfter } from './history.js';
-import { newPlaceholder, receive } from './inboxes.js';
+import { keepMessages } from './inboxes.js';
 import type { Row } from './instance-table.js';
+import { createsRecipient } from './messages.js';
 import {
   awaitsWorker,
   type COMMIT,
   HEADER,
   type HistoryChange,
   isBacklog,
+  isFailing,
   isLocked,
+  lacksState,
   machineOf,
   NO_UPDATE,
   type Operation,
@@ -28,13 +31,16 @@ import {
 } from './protocol.js';
 import {
   type Commit,
+  endsFailedCreation,
   historyOf,
-  inboxAfterFailedCreation,
+  inboxAfter,
   NONE,
   rowAfter,
   unixMsOf,
+  withAwaited,
 } from './rows.js';
 import { type ShardState, TRACKED_SNAPSHOT } from './shard-state.js';
+import { recordKeys, viewOfRepeatedKeys } from './used-keys.js';
 
 /** After this many conflicts in a row, an instance is reserved for the host that lost them. */
 const CONFLICTS_MAX = 2;
@@ -67,18 +73,24 @@ export function applyCommit(
   if (commit.isRefusable && lacksCapacity(shard, commit)) {
     return { ...REFUSED, status: 'full' };
   }
+  const repeated = before && viewOfRepeatedKeys(shard, before, commit);
+  if (repeated !== undefined) return { ...REFUSED, status: 'conflict', views: [repeated] };
   const isDeleted = commit.record === '';
-  const kept = isDeleted ? inboxAfterFailedCreation(before, commit) : NONE;
+  const kept = isDeleted && before ? inboxAfterRemoval(shard, before, commit, change) : NONE;
   const isDiscarded = isDeleted && kept.length === 0 && before?.record.startsWith(HEADER);
-  const views = isDiscarded ? [shard.view(key, host, nowMicros)] : NONE;
+  let views = isDiscarded && !shard.isUpgraded ? [shard.view(key, host, nowMicros)] : NONE;
   const version = ++shard.counter;
   if (change) shard.snapshotVersion = Math.max(shard.snapshotVersion, TRACKED_SNAPSHOT);
   const history = historyAfterCommit(shard, before, change);
   const queue = place && queueOf(shard, place);
-  const row = isDeleted ? undefined : rowAfter(before, commit, version, nowMicros, history, queue);
+  let row = isDeleted ? undefined : rowAfter(before, commit, version, nowMicros, history, queue);
+  if (row !== undefined && shard.isUpgraded) row = upgradedRow(shard, before, row, commit);
   if (row !== undefined) shard.table.set(row);
   else if (before !== undefined) shard.table.delete(before);
-  if (kept.length > 0) receive(shard, newPlaceholder(shard, key), kept);
+  keepMessages(shard, key, kept);
+  if (row && shard.isUpgraded && before?.inbox.length && lacksState(before.record)) {
+    views = [shard.view(key, host, nowMicros)];
+  }
   for (const message of messages) shard.outbox.add(message, nowMicros);
   for (const lease of shard.leases.all()) {
     if (lease.host === host) continue;
@@ -99,6 +111,34 @@ export function applyCommit(
   holdEvents(shard, hasOnlyPromises ? { ...commit, events: NONE } : commit, before, row);
   const isOwner = row?.owner === host;
   return { status: 'done', version, nowMicros, isOwner, dueInMicros, views };
+}
+
+/** Adds the rules that start with `UPGRADE_CODE` to the result of `rowAfter`. */
+function upgradedRow(shard: ShardState, before: Row | undefined, row: Row, commit: Commit): Row {
+  const eventDigests = recordKeys(shard, before, row.created, commit);
+  if (before === undefined || !lacksState(row.record)) return Object.assign(row, { eventDigests });
+  return withAwaited({ ...row, eventDigests, inbox: inboxAfter(before, commit) });
+}
+
+/**
+ * The messages that outlive a commit with an empty record. A delete drops only the messages of a
+ * stuck or missing instance. The others were about to be handled, so they wait like later ones.
+ */
+function inboxAfterRemoval(
+  shard: ShardState,
+  row: Row,
+  commit: Commit,
+  change: HistoryChange | undefined,
+): readonly string[] {
+  const hasFailed = endsFailedCreation(row, commit);
+  if (!shard.isUpgraded) {
+    const inbox = hasFailed ? row.inbox.slice(commit.consumed) : NONE;
+    return inbox.some(createsRecipient) ? inbox : NONE;
+  }
+  // The command line deletes with a `COMMIT`, which has no `change`.
+  const isDelete = commit.extension?.isDelete ?? (change === undefined || !hasFailed);
+  const isStuck = lacksState(row.record) || isFailing(row.record);
+  return isDelete && isStuck ? NONE : inboxAfter(row, commit);
 }
 
 /**
@@ -206,6 +246,6 @@ export function commitWithoutRefusedData<Request extends Commit, Reply>(
     events: NONE,
     history: NO_UPDATE,
   });
-  // The revision of the deploy order may follow the request.
-  return writer.raw(reader.rest()).finish();
+  // The revision of the deploy order may follow the request. The extension is not needed.
+  return (reader.isAtEnd ? writer : writer.number(reader.number())).finish();
 }

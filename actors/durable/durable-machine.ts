@@ -17,16 +17,18 @@ import { dueIn, endLease, handOver, listOwned, sync, trackedSync, watch } from '
 import { applyCommit, commitWithoutRefusedData, refuseUnnamedDeploy, reserve } from './commits.js';
 import { DEPLOY_ORDER, DeployOrder } from './deploy-order.js';
 import { matchesTimes, stepsOf } from './history.js';
-import { deliver, INBOXES_BYTES_MAX } from './inboxes.js';
+import { deliver, INBOXES_BYTES_MAX, keepMessages } from './inboxes.js';
 import {
   FINISHED,
   InstanceTable,
+  QUEUED_ROW,
   ROW,
   type Row,
   UNQUEUED_ROW,
   UNTRACKED_ROW,
 } from './instance-table.js';
 import { bytesOfView, LEASE, Leases } from './leases.js';
+import { OLDER_KEY, type OlderKey, OlderKeys } from './older-keys.js';
 import { LANE, Outbox } from './outbox.js';
 import { overdueWork } from './overdue.js';
 import {
@@ -46,11 +48,11 @@ import {
   LIST,
   LIST_DEPLOYS,
   LIST_OWNED,
+  LOOK_UP,
   type Operation,
   OVERDUE,
   PEEK,
   QUEUED_COMMIT,
-  READ,
   READ_BACKLOGS,
   READ_DEPLOYS,
   READ_WAITING,
@@ -66,6 +68,7 @@ import {
   TRACKED_LIST,
   TRACKED_POLL,
   TRACKED_SYNC,
+  UPGRADE_CODE,
   WATCH,
 } from './protocol.js';
 import { ROLL, RollCall } from './roll-call.js';
@@ -74,11 +77,13 @@ import {
   ORDERED_SNAPSHOT,
   QUEUED_SNAPSHOT,
   REPLY_BYTES,
+  RETAINING_SNAPSHOT,
   ShardState,
   UNTRACKED_SNAPSHOT,
 } from './shard-state.js';
+import { lookUp } from './used-keys.js';
 
-/** A snapshot is its version, this head, and then the rows. */
+/** A snapshot is its version, this head, the rows, and then the older idempotency keys. */
 const HEAD = struct({
   counter: amount,
   leases: list(LEASE),
@@ -95,6 +100,9 @@ const SCAN_ROWS_MAX = limit('durable.scanRows', 2_000, [1, 4]);
 const COMMIT_REPLY_BYTES = 30;
 const NOT_UNDERSTOOD = new Uint8Array(0);
 const STALE = Uint8Array.of(STALE_REVISION);
+/** The cluster version that allows `UPGRADE_CODE`. */
+const UPGRADE_VERSION = 7;
+const UPGRADE = Uint8Array.of(UPGRADE_CODE);
 
 export class DurableMachine implements StateMachine {
   readonly #shard: ShardState;
@@ -115,6 +123,10 @@ export class DurableMachine implements StateMachine {
       default:
         return command;
     }
+  }
+
+  upgradeCommands(clusterVersion: number): readonly Uint8Array[] {
+    return clusterVersion < UPGRADE_VERSION || this.#shard.isUpgraded ? NONE : [UPGRADE];
   }
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
@@ -163,6 +175,9 @@ export class DurableMachine implements StateMachine {
         return this.#serve(FLUSH, command, (it) => deliver(shard, it, Infinity));
       case LEAVE.code:
         return this.#serve(LEAVE, command, ({ host }) => endLease(shard, host));
+      case UPGRADE_CODE:
+        shard.snapshotVersion = Math.max(shard.snapshotVersion, RETAINING_SNAPSHOT);
+        return UPGRADE;
       default:
         return NOT_UNDERSTOOD;
     }
@@ -172,8 +187,8 @@ export class DurableMachine implements StateMachine {
     const shard = this.#shard;
     const { nowMicros, offsetMicros } = context;
     switch (query[0]) {
-      case READ.code:
-        return this.#serve(READ, query, ({ key, host }) => shard.view(key, host, nowMicros));
+      case LOOK_UP.code:
+        return this.#serve(LOOK_UP, query, (request) => lookUp(shard, request, nowMicros));
       case TRACKED_POLL.code:
         return this.#serve(TRACKED_POLL, query, (request) => {
           return { dueInMicros: dueIn(shard, request, nowMicros), full: shard.full };
@@ -221,23 +236,25 @@ export class DurableMachine implements StateMachine {
     }
   }
 
-  /** Deletes the finished instances that have expired. */
+  /** Deletes the finished instances and the idempotency keys that have expired. */
   advance({ timeMicros, offsetMicros = 0 }: ApplyContext): void {
     const shard = this.#shard;
     shard.offsetMicros = offsetMicros;
     shard.nowMicros = timeMicros;
+    shard.olderKeys.advance(timeMicros);
     for (let left = SCAN_ROWS_MAX(); left > 0; left--) {
       const row = shard.table.earliest(FINISHED);
       if (row === undefined || row.wakeMicros > timeMicros) return;
       // The view of a missing instance has the counter as its version, which must be the newer one.
       shard.counter++;
       shard.table.delete(row);
+      if (shard.isUpgraded) keepMessages(shard, row.key, row.inbox);
     }
   }
 
   /** Overdue timers are left out: they wait for a host, and more time entries would not help. */
   dueMicros(): number | undefined {
-    let due = Infinity;
+    let due = this.#shard.olderKeys.dueMicros;
     for (const queue of this.#shard.table.queues) {
       const wakeMicros = this.#shard.table.earliest(queue)?.wakeMicros ?? Infinity;
       if (queue === FINISHED || wakeMicros > this.#shard.nowMicros) due = Math.min(due, wakeMicros);
@@ -250,7 +267,7 @@ export class DurableMachine implements StateMachine {
     const { size, heapBytes, bufferBytes } = shard.table;
     const keys = shard.table.get(DEPLOYS_KEY) === undefined ? size : size - 1;
     const otherBytes = shard.outbox.sizeBytes + shard.leases.heapBytes + shard.deploys.heapBytes;
-    return { keys, heapBytes: heapBytes + otherBytes, bufferBytes };
+    return { keys, heapBytes: heapBytes + shard.olderKeys.heapBytes + otherBytes, bufferBytes };
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -265,8 +282,13 @@ export class DurableMachine implements StateMachine {
     });
     if (shard.snapshotVersion >= ORDERED_SNAPSHOT) DEPLOY_ORDER.write(head, shard.deploys.stored);
     if (shard.snapshotVersion >= QUEUED_SNAPSHOT) ROLL.write(head, shard.deploys.roll.stored);
+    if (shard.isUpgraded) amount.write(head, shard.olderKeys.size);
     const rows = shard.table.freeze();
-    return closing(chunksOf(head, this.#rowSchema, rows), () => rows.return());
+    const keys = shard.olderKeys.freeze();
+    return closing(chunksOf(head, this.#rowSchema, rows, keys), () => {
+      rows.return();
+      keys.return();
+    });
   }
 
   restore(bytes: Uint8Array): void {
@@ -277,10 +299,20 @@ export class DurableMachine implements StateMachine {
 
   beginRestore(): RestoreSink {
     const table = new InstanceTable();
+    const olderKeys = new OlderKeys();
     this.#shard.table = table;
+    this.#shard.olderKeys = olderKeys;
+    let rows = 0;
     return itemsRestoring(
-      (reader) => this.#readHead(reader),
-      (reader) => table.set(this.#rowSchema.read(reader)),
+      (reader) => {
+        const counts = this.#readHead(reader);
+        rows = counts.rows;
+        return rows + counts.olderKeys;
+      },
+      (reader) => {
+        if (table.size < rows) table.set(this.#rowSchema.read(reader));
+        else olderKeys.add(OLDER_KEY.read(reader));
+      },
     );
   }
 
@@ -314,26 +346,28 @@ export class DurableMachine implements StateMachine {
   get #rowSchema(): typeof ROW {
     const version = this.#shard.snapshotVersion;
     if (version === UNTRACKED_SNAPSHOT) return UNTRACKED_ROW;
-    return version < QUEUED_SNAPSHOT ? UNQUEUED_ROW : ROW;
+    if (version < QUEUED_SNAPSHOT) return UNQUEUED_ROW;
+    return version < RETAINING_SNAPSHOT ? QUEUED_ROW : ROW;
   }
 
-  /** Returns the number of rows that follow. */
-  #readHead(reader: ByteReader): number {
+  /** Returns the numbers of the items that follow. */
+  #readHead(reader: ByteReader): { readonly rows: number; readonly olderKeys: number } {
     const shard = this.#shard;
     const version = reader.u8();
-    if (version < UNTRACKED_SNAPSHOT || version > QUEUED_SNAPSHOT) {
+    if (version < UNTRACKED_SNAPSHOT || version > RETAINING_SNAPSHOT) {
       throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
     const head = HEAD.read(reader);
     const order = version >= ORDERED_SNAPSHOT ? DEPLOY_ORDER.read(reader) : undefined;
     shard.deploys = new DeployOrder(order);
     if (version >= QUEUED_SNAPSHOT) shard.deploys.roll = new RollCall(ROLL.read(reader));
+    const olderKeys = version >= RETAINING_SNAPSHOT ? amount.read(reader) : 0;
     shard.snapshotVersion = version;
     shard.counter = head.counter;
     shard.leases = new Leases(() => ++shard.counter, head.leases);
     shard.outbox = new Outbox(head.lanes);
     shard.received = new Map(head.received.map(({ from, next }) => [from, next]));
-    return head.rows;
+    return { rows: head.rows, olderKeys };
   }
 
   #announce(request: RequestOf<typeof ANNOUNCE>): ReplyOf<typeof ANNOUNCE> {
@@ -389,6 +423,9 @@ export class DurableMachine implements StateMachine {
       reader.u8();
       request = operation.request.read(reader);
       if (!reader.isAtEnd) revision = reader.number();
+      if (!reader.isAtEnd && operation.extension && this.#shard.isUpgraded) {
+        Object.assign(request as object, { extension: operation.extension.read(reader) });
+      }
     } catch (error) {
       if (error instanceof MalformedMessage) return NOT_UNDERSTOOD;
       throw error;
@@ -404,10 +441,16 @@ function* chunksOf(
   head: ByteWriter,
   schema: typeof ROW,
   rows: Iterable<readonly [key: string, row: Row]>,
+  keys: Iterable<readonly [name: string, key: OlderKey]>,
 ): Generator<Uint8Array, void, Uint8Array | undefined> {
   let writer = head;
   for (const [, row] of rows) {
     schema.write(writer, row);
+    if (writer.sizeBytes < CHUNK_BYTES()) continue;
+    writer = ByteWriter.in(yield writer.finishInPlace(), 1.25 * CHUNK_BYTES());
+  }
+  for (const [, key] of keys) {
+    OLDER_KEY.write(writer, key);
     if (writer.sizeBytes < CHUNK_BYTES()) continue;
     writer = ByteWriter.in(yield writer.finishInPlace(), 1.25 * CHUNK_BYTES());
   }

@@ -11,7 +11,7 @@ import {
   type ReplyOf,
   type Transfer,
 } from './protocol.js';
-import { ignoresMessages, isHeld, NONE, rowAfter, viewedInboxOf } from './rows.js';
+import { awaitsCreation, ignoresMessages, isHeld, NONE, rowAfter, viewedInboxOf } from './rows.js';
 import type { ShardState } from './shard-state.js';
 
 /** While all inboxes together exceed this size, messages wait in their senders' outboxes. */
@@ -31,7 +31,7 @@ export function deliver(
   const missing: string[] = [];
   for (const [key, added] of bodies) {
     let row = shard.table.get(key);
-    if (added.some(createsRecipient)) row ??= newPlaceholder(shard, key);
+    if (shard.isUpgraded || added.some(createsRecipient)) row ??= newPlaceholder(shard, key);
     if (row === undefined) missing.push(key);
     else if (!ignoresMessages(row)) receive(shard, row, added);
   }
@@ -39,15 +39,22 @@ export function deliver(
   return { next: next + fresh.length, missing };
 }
 
-export function newPlaceholder(shard: ShardState, key: string): Row {
+/** Keeps the messages of a removed row for the next instance with its key. */
+export function keepMessages(shard: ShardState, key: string, inbox: readonly string[]): void {
+  if (inbox.length > 0) receive(shard, newPlaceholder(shard, key), inbox);
+}
+
+function newPlaceholder(shard: ShardState, key: string): Row {
   const fields = { key, host: '', expected: 0, record: PLACEHOLDER, state: CREATING };
   return rowAfter(undefined, { ...PLAIN_COMMIT, ...fields }, ++shard.counter, shard.nowMicros);
 }
 
-export function receive(shard: ShardState, row: Row, added: readonly string[]): void {
+function receive(shard: ShardState, row: Row, added: readonly string[]): void {
   const last = row.inbox.at(-1);
-  // If the inbox is not empty, the instance is due already, or a host has claimed it.
-  const wakes = last === undefined && !isHeld(row);
+  // Otherwise the instance is due already, or a host has claimed it.
+  const wasIdle = last === undefined || row.isAwaited;
+  const isAwaited = shard.isUpgraded && wasIdle && awaitsCreation(row.record, added);
+  const wakes = wasIdle && !isAwaited && !isHeld(row);
   const wakeMicros = Math.min(row.wakeMicros, wakes ? shard.nowMicros : Infinity);
   // The order between senders matters only if a timer may have to fire between their messages.
   const isLate = last !== undefined && sentMicrosOf(added[0] as string) < sentMicrosOf(last);
@@ -60,5 +67,5 @@ export function receive(shard: ShardState, row: Row, added: readonly string[]): 
   // messages in a view count, or a stream of late messages would make every commit conflict.
   const isReordered = sorts && viewedInboxOf(row).some((body, at) => body !== inbox[at]);
   const version = isReordered ? ++shard.counter : row.version;
-  shard.table.set({ ...row, inbox, wakeMicros, version });
+  shard.table.set({ ...row, inbox, wakeMicros, version, isAwaited });
 }

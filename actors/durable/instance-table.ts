@@ -16,7 +16,15 @@ import { getOrAdd } from '../get-or-add.js';
 import type { ClosingIterator } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
 import { bufferBytesOf, heapBytesOf, STORED_HISTORY } from './history.js';
-import { BY_OWNER, HANDED_OVER, isBacklog, isFailing, machineOf, PLACEHOLDER } from './protocol.js';
+import {
+  BY_OWNER,
+  CREATING,
+  HANDED_OVER,
+  isBacklog,
+  isFailing,
+  machineOf,
+  PLACEHOLDER,
+} from './protocol.js';
 
 /** A stored instance. `COMMIT` in protocol.ts explains the fields that a host provides. */
 const ROW_FIELDS = {
@@ -41,30 +49,45 @@ const ROW_FIELDS = {
   idempotencyKeys: list(text),
   inbox: list(blob),
 };
-/** A row has no history until its first `TRACKED_COMMIT`. */
-export const ROW = struct({
+const QUEUED_FIELDS = {
   ...ROW_FIELDS,
+  /** A row has no history until its first `TRACKED_COMMIT`. */
   history: STORED_HISTORY,
   /**
    * The place of its jobs in a backlog. Before cluster version 5 it is 0, and the last commit
    * counts.
    */
   queuedMicros: amount,
+};
+export const ROW = struct({
+  ...QUEUED_FIELDS,
+  /** The digests of the events of the last `idempotencyKeys`. Earlier keys have none. */
+  eventDigests: list(amount),
+  /** The instance has no state, and no message in its inbox can create it. No host gets those. */
+  isAwaited: flag,
 });
 export type Row = ValueOf<typeof ROW>;
 
 const omitted = <T>(value: T): Schema<T> => ({ write: () => {}, read: () => value });
+const BEFORE_UPGRADE = {
+  eventDigests: omitted<Row['eventDigests']>([]),
+  isAwaited: omitted(false),
+};
+/** A row in the snapshots of cluster versions 5 and 6. */
+export const QUEUED_ROW = struct({ ...QUEUED_FIELDS, ...BEFORE_UPGRADE });
 /** A row in the snapshots of cluster versions 3 and 4. */
 export const UNQUEUED_ROW = struct({
   ...ROW_FIELDS,
   history: STORED_HISTORY,
   queuedMicros: omitted(0),
+  ...BEFORE_UPGRADE,
 });
 /** A row in the snapshots of cluster version 2. */
 export const UNTRACKED_ROW = struct({
   ...ROW_FIELDS,
   history: omitted<Row['history']>(undefined),
   queuedMicros: omitted(0),
+  ...BEFORE_UPGRADE,
 });
 
 /** Without a reservation, `reservedFor` may mark one or more claims that no commit has followed. */
@@ -83,6 +106,7 @@ export const FINISHED = '';
 /** The approximate heap size of a row and its index entries, without its strings. */
 const ROW_BYTES = 320;
 const STRING_BYTES = 24;
+const DIGEST_BYTES = 8;
 /** An index is rebuilt when it has this many entries more than twice the number of rows. */
 const STALE_ENTRIES_MIN = limit('durable.staleEntries', 1024, [0, 4]);
 /** Hosts refuse calls that send messages to a stalled instance whose inbox has this size. */
@@ -139,7 +163,7 @@ export class InstanceTable {
     return [...this.#full].sort();
   }
 
-  /** The number of placeholders of each machine that has any. */
+  /** See `COUNT_PLACEHOLDERS`. */
   get placeholders(): readonly { readonly machine: string; readonly count: number }[] {
     const all = [...this.#machines].map(([machine, it]) => ({ machine, count: it.placeholders }));
     return all.filter(({ count }) => count > 0);
@@ -288,8 +312,8 @@ export class InstanceTable {
   #account(index: MachineIndex, before: Row | undefined, after: Row | undefined): void {
     const counter = before && index.states.get(before.state);
     if (counter !== undefined && --counter.count === 0) index.states.delete(counter.state);
-    if (before?.record === PLACEHOLDER) index.placeholders--;
-    if (after?.record === PLACEHOLDER) index.placeholders++;
+    if (isPlaceholder(before)) index.placeholders--;
+    if (isPlaceholder(after)) index.placeholders++;
     this.#bufferBytes += bufferBytesOf(after?.history) - bufferBytesOf(before?.history);
     this.#rowBytes += bytesOfRow(after) - bytesOfRow(before);
     if (before?.inbox !== after?.inbox) {
@@ -345,6 +369,11 @@ export class InstanceTable {
   }
 }
 
+/** A missing instance may also have a record for the keys of its undone creations. */
+function isPlaceholder(row: Row | undefined): boolean {
+  return row?.record === PLACEHOLDER || (row?.isAwaited === true && row.state === CREATING);
+}
+
 export function isHandedOver({ reservedFor }: Row): boolean {
   return reservedFor === FOR_CURRENT_DEPLOY;
 }
@@ -381,18 +410,19 @@ function bytesOfInbox(inbox: Row['inbox'] = []): number {
   return inboxSizes.get(inbox) ?? bytesOfAll(inbox);
 }
 
-/** An instance is stalled if it is failing, or waits for a worker that can create or step it. */
+/** An instance is stalled if it is failing, is missing, or waits for a worker that can step it. */
 function stalledInboxBytesOf(row: Row | undefined): number {
   if (row === undefined || row.inbox.length === 0) return 0;
   const { record, reservedFor, inbox } = row;
   const isStalled = isFailing(record) || record === PLACEHOLDER || reservedFor === ABANDONED;
-  return isStalled || isHandedOver(row) ? bytesOfInbox(inbox) : 0;
+  return isStalled || row.isAwaited || isHandedOver(row) ? bytesOfInbox(inbox) : 0;
 }
 
 function bytesOfRow(row: Row | undefined): number {
   if (row === undefined) return 0;
-  const { record, idempotencyKeys, history } = row;
-  return ROW_BYTES + record.length + bytesOfAll(idempotencyKeys) + heapBytesOf(history);
+  const { record, idempotencyKeys, eventDigests, history } = row;
+  const keyBytes = bytesOfAll(idempotencyKeys) + DIGEST_BYTES * eventDigests.length;
+  return ROW_BYTES + record.length + keyBytes + heapBytesOf(history);
 }
 
 export function bytesOfAll(strings: readonly string[] = []): number {

@@ -6,6 +6,7 @@
  * Times are in microseconds on the shard's clock. Infinity means never. Fields whose names end in
  * `Ms` hold Unix times in milliseconds, which are comparable between shards.
  */
+import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import {
   amount,
@@ -21,8 +22,22 @@ import {
   view,
 } from '../codec/schema.js';
 
-/** The number of idempotency keys that an instance remembers. The oldest are forgotten first. */
-export const IDEMPOTENCY_KEYS_MAX = 1_000;
+/** The number of idempotency keys in an instance's list. `older-keys.ts` takes over the others. */
+export const IDEMPOTENCY_KEYS_MAX = limit('durable.idempotencyKeys', 1_000, [1, 3]);
+
+/** This prefix marks the key of a call that was undone. It shares the list of used keys. */
+const MARK = '\0interrupted ';
+
+export function marked(key: string): string {
+  return MARK + key;
+}
+
+export function isMarkedKey(key: string): boolean {
+  return key.startsWith(MARK);
+}
+
+/** The digest of a key whose event is not recorded. It matches every event. */
+export const ANY_EVENT = 0;
 
 /** A shard lowers the limits that a commit sets for a history to these values. */
 export const HISTORY_STEPS_MAX = 10_000;
@@ -69,8 +84,20 @@ export const HEADERS = {
   failed: `${HEADER}f`,
 } as const;
 
-/** The record of an instance that a message in its inbox will create: an empty header. */
+/** The record of a missing instance that has messages in its inbox: an empty header. */
 export const PLACEHOLDER = `${HEADERS.open}00000000`;
+
+/** The size of a record's header. Eight hexadecimal digits give the size of its fields. */
+export function headerLengthOf(record: string): number {
+  const digits = record.slice(HEADERS.open.length, PLACEHOLDER.length);
+  return PLACEHOLDER.length + Number.parseInt(digits, 16);
+}
+
+/** Whether the instance does not exist, or its creation is not complete. */
+export function lacksState(record: string): boolean {
+  return record === '' || (record.startsWith(HEADER) && headerLengthOf(record) === record.length);
+}
+
 /** The `state` of an instance whose creation is not complete. Queries omit it. */
 export const CREATING = '#creating';
 
@@ -100,7 +127,10 @@ const VIEW = struct({
   committedMicros: amount,
   nowMicros: amount,
   idempotencyKeys: list(text),
-  /** The oldest messages from other instances that this version has not consumed. */
+  /**
+   * The oldest messages from other instances that this version has not consumed. While they wait
+   * for the instance's creation, only a list or a read without a host's name shows them.
+   */
   inbox: list(blob),
   /** Whether the host that receives this view must run the instance's jobs. */
   isOwner: flag,
@@ -170,6 +200,11 @@ export interface Operation<Request, Reply> {
   readonly isQuery: boolean;
   readonly request: Schema<Request>;
   readonly reply: Schema<Reply>;
+  /**
+   * The schema of the request's optional field `extension`, which follows the revision. A shard
+   * ignores it until `UPGRADE_CODE`, so a host may send it at any cluster version.
+   */
+  readonly extension?: Schema<unknown>;
 }
 
 export type RequestOf<O extends Operation<unknown, unknown>> = ValueOf<O['request']>;
@@ -219,7 +254,10 @@ export const COMMIT = {
     isOwner: flag,
     /** When the commit's earliest timer or message needs a `SYNC`. */
     dueInMicros: amount,
-    /** The current view after a conflict, or the last view of a deleted record with a header. */
+    /**
+     * The current view after a conflict, and after a commit to an instance that had messages but no
+     * state. Before `UPGRADE_CODE`, also the last view of a deleted record with a header.
+     */
     views: list(VIEW),
   }),
 };
@@ -273,8 +311,21 @@ export const PLAIN_COMMIT = {
 const TRACKED_FIELDS = { ...COMMIT_FIELDS, beforeMicros: amount, history: HISTORY_CHANGE };
 const TRACKED_REQUEST = struct(TRACKED_FIELDS);
 
+const COMMIT_EXTENSION = struct({
+  /** Tells a `delete()` from a failed creation, which has an empty record too. */
+  isDelete: flag,
+  /** For each of the commit's `idempotencyKeys`, the digest of its event, or `ANY_EVENT`. */
+  eventDigests: list(amount),
+  /** The host assumes that these keys are new. Otherwise the commit is a conflict. */
+  uncheckedKeys: list(text),
+});
+export interface ExtendedCommit {
+  readonly extension?: ValueOf<typeof COMMIT_EXTENSION> | undefined;
+}
+type TrackedCommit = ValueOf<typeof TRACKED_REQUEST> & ExtendedCommit;
+
 /** Commits are the most frequent request, and naming each field is faster than `struct`'s loop. */
-function readTrackedCommit(reader: ByteReader): ValueOf<typeof TRACKED_REQUEST> {
+function readTrackedCommit(reader: ByteReader): TrackedCommit {
   const fields = TRACKED_FIELDS;
   return {
     host: fields.host.read(reader),
@@ -298,7 +349,7 @@ function readTrackedCommit(reader: ByteReader): ValueOf<typeof TRACKED_REQUEST> 
   };
 }
 
-function writeTrackedCommit(writer: ByteWriter, commit: ValueOf<typeof TRACKED_REQUEST>): void {
+function writeTrackedCommit(writer: ByteWriter, commit: TrackedCommit): void {
   const fields = TRACKED_FIELDS;
   fields.host.write(writer, commit.host);
   fields.leaseMicros.write(writer, commit.leaseMicros);
@@ -328,6 +379,7 @@ export const TRACKED_COMMIT = {
   ...COMMIT,
   code: 10,
   request: { write: writeTrackedCommit, read: readTrackedCommit },
+  extension: COMMIT_EXTENSION,
 };
 
 const QUEUE_FIELDS = struct({
@@ -343,10 +395,10 @@ export type QueuePlace = ValueOf<typeof QUEUE_FIELDS>;
 
 /** A `TRACKED_COMMIT` that names the jobs that wait for a worker. */
 export const QUEUED_COMMIT = {
-  ...COMMIT,
+  ...TRACKED_COMMIT,
   code: 34,
   request: {
-    write: (writer: ByteWriter, commit: ValueOf<typeof TRACKED_REQUEST> & QueuePlace): void => {
+    write: (writer: ByteWriter, commit: TrackedCommit & QueuePlace): void => {
       writeTrackedCommit(writer, commit);
       QUEUE_FIELDS.write(writer, commit);
     },
@@ -418,7 +470,7 @@ export const DELIVER = {
   code: 4,
   isQuery: false,
   request: TRANSFER,
-  /** `missing` lists the recipients that do not exist. Their messages were dropped. */
+  /** Before `UPGRADE_CODE`, `missing` lists the recipients whose messages were dropped. */
   reply: struct({ next: amount, missing: list(text) }),
 };
 
@@ -450,6 +502,42 @@ export const READ = {
   request: struct({ host: text, key: text }),
   reply: VIEW,
 };
+
+const USED_KEY = struct({ key: text, eventDigest: amount });
+export type UsedKey = ValueOf<typeof USED_KEY>;
+
+const FOUND = struct({
+  /** The requested keys that the instance has used, and their marked forms. */
+  usedKeys: list(USED_KEY),
+  /** The first message that can create the instance, if that has no state. It may be empty. */
+  creator: blob,
+});
+export type Found = ValueOf<typeof FOUND>;
+
+/** A `READ` that also finds the data that a view omits. Its extension lists idempotency keys. */
+export const LOOK_UP: Operation<
+  RequestOf<typeof READ> & { readonly extension?: readonly string[] },
+  { readonly view: View; readonly found?: Found }
+> = {
+  ...READ,
+  extension: list(text),
+  reply: {
+    write: (writer, { view, found }) => {
+      VIEW.write(writer, view);
+      if (found !== undefined) FOUND.write(writer, found);
+    },
+    read: (reader) => {
+      const view = VIEW.read(reader);
+      return reader.isAtEnd ? { view } : { view, found: FOUND.read(reader) };
+    },
+  },
+};
+
+/**
+ * The leader proposes this command at cluster version 7. From then on, a message waits for a
+ * missing recipient, and the shard keeps older idempotency keys and the digests of their events.
+ */
+export const UPGRADE_CODE = 37;
 
 /** Returns the time until a sync would find work, and the list `full` of `TRACKED_SYNC`. */
 export const TRACKED_POLL = {
@@ -524,7 +612,7 @@ export const COUNT = {
  */
 export const BY_OWNER = '/by-owner ';
 
-/** Returns the number of placeholders of each machine that has any. */
+/** For each machine that has any, returns the number of missing instances that have messages. */
 export const COUNT_PLACEHOLDERS = {
   code: 21,
   isQuery: true,
@@ -720,13 +808,16 @@ export function isStaleRevision(reply: Uint8Array): boolean {
 const INITIAL_BYTES = 512;
 
 export function encodeRequest<Request>(
-  { code, request }: Operation<Request, unknown>,
+  { code, request, extension }: Operation<Request, unknown>,
   value: Request,
   revision?: number,
 ): Uint8Array {
   const writer = new ByteWriter(briefBytes(INITIAL_BYTES)).u8(code);
   request.write(writer, value);
-  if (revision !== undefined) writer.number(revision);
+  if (revision === undefined) return writer.finishInPlace();
+  writer.number(revision);
+  const extended = (value as { readonly extension?: unknown }).extension;
+  if (extended !== undefined) extension?.write(writer, extended);
   return writer.finishInPlace();
 }
 

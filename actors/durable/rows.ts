@@ -8,19 +8,21 @@ import {
   awaitsWorker,
   type COMMIT,
   CREATING,
+  type ExtendedCommit,
   IDEMPOTENCY_KEYS_MAX,
   isBacklog,
   isFailing,
   isLocked,
   isRevivable,
   isUnstarted,
+  lacksState,
   ORPHANED,
   PLACEHOLDER,
   type RequestOf,
   UNSTARTED,
 } from './protocol.js';
 
-export type Commit = RequestOf<typeof COMMIT>;
+export type Commit = RequestOf<typeof COMMIT> & ExtendedCommit;
 
 export const NONE: readonly never[] = [];
 
@@ -76,7 +78,35 @@ export function rowAfter(
     inbox,
     history,
     queuedMicros: keptPlace || (queue?.atMicros ?? 0),
+    eventDigests: NONE,
+    isAwaited: false,
   };
+}
+
+/** The value of `Row.isAwaited` in an upgraded shard. */
+export function awaitsCreation(record: string, inbox: readonly string[]): boolean {
+  return inbox.length > 0 && lacksState(record) && !inbox.some(createsRecipient);
+}
+
+/** Marks an awaited instance. Its messages do not make it due. */
+export function withAwaited(row: Row): Row {
+  const isAwaited = awaitsCreation(row.record, row.inbox);
+  return isAwaited ? { ...row, isAwaited, wakeMicros: row.timerMicros } : row;
+}
+
+/** Whether a host could handle the row's next message now. */
+export function hasDueMessage(row: Row): boolean {
+  return row.inbox.length > 0 && !isHeld(row) && !row.isAwaited;
+}
+
+/**
+ * The messages that a commit leaves. `skip()` drops the message that has failed to create its
+ * recipient, which need not be the first message.
+ */
+export function inboxAfter(row: Row, { record, consumed }: Commit): readonly string[] {
+  const isSkip = consumed === 1 && isFailing(row.record) && lacksState(record);
+  const at = isSkip ? row.inbox.findIndex(createsRecipient) : 0;
+  return consumed === 0 ? row.inbox : row.inbox.toSpliced(Math.max(0, at), consumed);
 }
 
 function ownerAfter(before: Row | undefined, { jobs, host }: Commit): string {
@@ -87,7 +117,7 @@ function ownerAfter(before: Row | undefined, { jobs, host }: Commit): string {
 
 /** The idempotency keys that an instance remembers after a commit. */
 export function withKeys(before: readonly string[], added: readonly string[]): readonly string[] {
-  return added.length === 0 ? before : before.concat(added).slice(-IDEMPOTENCY_KEYS_MAX);
+  return added.length === 0 ? before : before.concat(added).slice(-IDEMPOTENCY_KEYS_MAX());
 }
 
 /** Undoes the effects of a claim. `record` is empty, or has further pending steps. */
@@ -97,7 +127,7 @@ export function rowHandedOver(row: Row, record: string, nowMicros: number): Row 
   const hasNewSteps = record !== '' && !isHeld(row);
   const timerMicros = hasNewSteps ? Math.min(nowMicros, row.timerMicros) : row.timerMicros;
   const lacksOwner = row.hasJobs && (row.owner === '' || awaitsWorker(row.owner));
-  const isDue = lacksOwner || (row.inbox.length > 0 && !isHeld(row));
+  const isDue = lacksOwner || hasDueMessage(row);
   const wakeMicros = isDue ? Math.min(nowMicros, timerMicros) : timerMicros;
   return { ...stored, timerMicros, wakeMicros, reservedFor: FOR_CURRENT_DEPLOY, reservedMicros: 0 };
 }
@@ -106,16 +136,10 @@ export function viewedInboxOf(row: Row | undefined): readonly string[] {
   return prefixOf(row?.inbox ?? NONE, VIEW_INBOX_BYTES(), (body) => body.length);
 }
 
-/** A creation that fails or is skipped must not drop a message that can create the instance. */
-export function inboxAfterFailedCreation(
-  row: Row | undefined,
-  { consumed }: Commit,
-): readonly string[] {
-  if (row === undefined) return NONE;
+/** Whether a commit with an empty record follows a creation that has failed or was skipped. */
+export function endsFailedCreation(row: Row, { consumed }: Commit): boolean {
   const hasStarted = row.state === CREATING && row.record !== PLACEHOLDER;
-  const hasFailed = consumed > 0 || (hasStarted && !isFailing(row.record));
-  const inbox = hasFailed ? row.inbox.slice(consumed) : NONE;
-  return inbox.some(createsRecipient) ? inbox : NONE;
+  return consumed > 0 || (hasStarted && !isFailing(row.record));
 }
 
 export function historyOf({ history, committedMicros }: Row, offsetMicros = 0): History {

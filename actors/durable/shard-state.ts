@@ -4,6 +4,7 @@ import type { Shortage } from '../rsm/shortage.js';
 import { DeployOrder } from './deploy-order.js';
 import { InstanceTable } from './instance-table.js';
 import { Leases } from './leases.js';
+import { OlderKeys } from './older-keys.js';
 import { Outbox } from './outbox.js';
 import { ALL_INBOXES, type View } from './protocol.js';
 import { NONE, viewedInboxOf } from './rows.js';
@@ -15,6 +16,8 @@ export const TRACKED_SNAPSHOT = 2;
 export const ORDERED_SNAPSHOT = 3;
 /** From the first command of cluster version 5, the roll call follows, and each row has a place. */
 export const QUEUED_SNAPSHOT = 4;
+/** From `UPGRADE_CODE`, rows have digests and `isAwaited`, and the older keys follow them. */
+export const RETAINING_SNAPSHOT = 5;
 
 /** Flushes keep the outboxes from filling up, so at this size hosts refuse the senders' calls. */
 export const FLUSHED_INBOXES_BYTES_MAX = limit(
@@ -29,6 +32,7 @@ export class ShardState {
   readonly number: number;
   readonly notify: (host: string) => void;
   table = new InstanceTable();
+  olderKeys = new OlderKeys();
   outbox = new Outbox();
   deploys = new DeployOrder();
   leases: Leases = new Leases(() => ++this.counter);
@@ -49,6 +53,11 @@ export class ShardState {
     this.notify = notify;
   }
 
+  /** Whether the shard has applied `UPGRADE_CODE`. */
+  get isUpgraded(): boolean {
+    return this.snapshotVersion >= RETAINING_SNAPSHOT;
+  }
+
   get full(): readonly string[] {
     const { full, inboxBytes } = this.table;
     return inboxBytes < FLUSHED_INBOXES_BYTES_MAX() ? full : [ALL_INBOXES, ...full];
@@ -63,7 +72,8 @@ export class ShardState {
       committedMicros: row?.committedMicros ?? 0,
       nowMicros,
       idempotencyKeys: row?.idempotencyKeys ?? NONE,
-      inbox: viewedInboxOf(row),
+      // A host of cluster version 6 would drop the messages of a missing instance.
+      inbox: row?.isAwaited && host !== '' ? NONE : viewedInboxOf(row),
       isOwner: row?.owner === host,
     };
   }

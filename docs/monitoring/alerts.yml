@@ -118,6 +118,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} instances of {{ $labels.machine }} cannot handle an event. See `conclave instances list {{ $labels.machine }} --status retrying`, and `--status set-aside`."
+      - alert: ConclaveStatechartsWaiting
+        expr: max without (instance) (conclave_durable_waiting_instances) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Messages wait for {{ $value }} missing instances of {{ $labels.machine }}. See `conclave instances list {{ $labels.machine }}`."
       # Raise the threshold if some promises are always being retried.
       - alert: ConclaveStatechartsRetryingPromises
         expr: max without (instance) (conclave_durable_retrying_promise_instances) > 0

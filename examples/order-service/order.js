@@ -60,7 +60,6 @@ export default {
   repeatActions: true, // The plain actions only log, so they may run again after a crash.
   history: true,
   expireAfterMs: 90 * 86_400_000, // Shipped and cancelled orders are deleted after 90 days.
-  expireFailedAfterMs: Infinity, // A failed order may have been charged, and waits for an operator.
   concurrency: { charge: 10 },
   retries: {
     charge: {

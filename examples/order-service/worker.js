@@ -4,5 +4,5 @@ import options from './order.js';
 
 const durable = await connectDurable(options);
 // A payment that is still running after 10 s starts again in another worker.
-process.once('SIGTERM', () => durable.close({ drainMs: 10_000 }));
+process.once('SIGTERM', () => durable.close());
 console.log('worker: ready');

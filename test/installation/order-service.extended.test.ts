@@ -163,7 +163,7 @@ for (const [change, edits] of Object.entries(DEPLOYS)) {
     const total = counts.ordered;
     const stored = await (await fetch(`http://127.0.0.1:${webPorts[0]}/orders`)).json();
     const { states, ...totals } = stored as { states: Record<string, number> };
-    t.same(totals, { total, failed: 0, suspended: 0, retrying: 0, retryingPromise: 0 });
+    t.same(totals, { total, failed: 0, suspended: 0, retrying: 0, retryingPromise: 0, waiting: 0 });
     const occupied = Object.entries(states).filter(([, count]) => count > 0);
     t.same(occupied, [['shipped', total]]);
     t.equal(keysByOrder.size, total, 'every order was charged');

@@ -41,6 +41,7 @@ const INPUT_LIMITS = `
   src/runtime/storage/log/actor-log.ts RECORD_BYTES_MAX
   src/services/durable/instance/draft.ts FREE_HANDLER_BYTES
   src/services/durable/options.ts ATTEMPTS_MAX NAME_LENGTH_MAX
+  src/services/durable/record/errors.ts SHORT_ERROR_BYTES depthMax
   src/services/kv/operation-check.ts TICKET_BYTES_MAX
   src/services/redis/protocol/limits.ts ARGUMENTS_MAX INLINE_BYTES_MAX LENGTH_LINE_BYTES_MAX
   src/services/redis/protocol/limits.ts PASSWORD_FAILURES_MAX SKIPPED_BYTES_MAX
@@ -61,7 +62,6 @@ const INPUT_LIMITS = `
 /** A guarantee ends at the limit, so a checker could assert nothing beyond it. */
 const ENDS_OF_GUARANTEES = `
   actors/durable/deploy-order.ts DEPLOYS_MAX
-  actors/durable/protocol.ts IDEMPOTENCY_KEYS_MAX
   actors/durable/roll-call.ts HOSTS_MAX
   actors/kv/change-log.ts CHEAP_VALUE_BYTES
   src/runtime/router/server-identity.ts MARKS_MAX

@@ -3,11 +3,12 @@ import { t as file, test } from 'tap';
 import * as current from '../../src/entry/durable.js';
 import { note, untyped } from '../services/durable/fixtures.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
+import { until } from '../until.js';
 import { importPrevious, skip } from './previous-release.js';
 
 file.setTimeout(0);
 
-const { and, assign, createMachine, fromPromise, fromTransition, not, raise } = untyped;
+const { and, assign, createMachine, fromPromise, fromTransition, not, raise, sendTo } = untyped;
 const PAY = { type: 'pay' };
 
 /** It has each kind of part that the id of a deploy covers. */
@@ -49,12 +50,36 @@ for (const older of ['server', 'worker', 'caller']) {
       ...local,
       machines: { other: createMachine({}) },
     });
-    const options = { servers, machines: { order: order() }, onError: t.error };
-    await using _worker = await of('worker').connectDurable({ ...options, worker: true });
-    await using caller = await of('caller').connectDurable({ ...options, worker: false });
+    const optionsOf = (role: string) => {
+      const relay = sendTo(() => of(role).instanceRef('mailbox', 'late'), PAY);
+      const on = { relay: { actions: relay }, pay: { actions: note } };
+      const machines = { order: order(), mailbox: createMachine({ on }) };
+      return { servers, machines, onError: t.error };
+    };
+    await using worker = await of('worker').connectDurable({
+      ...optionsOf('worker'),
+      worker: true,
+    });
+    await using caller = await of('caller').connectDurable({
+      ...optionsOf('caller'),
+      worker: false,
+    });
     const ref = await caller.create('order', '1');
     await ref.send(PAY);
     await ref.result();
     t.same((await ref.getSnapshot()).context, { count: 1, notes: ['charged'] });
+    const mailbox = await caller.create('mailbox', '1');
+    const pay = (idempotencyKey: string) => mailbox.send(PAY, { idempotencyKey });
+    await Promise.all([pay('first'), pay('first')]);
+    t.same((await pay('first')).context, { notes: ['pay'] });
+    if (older === 'server') return;
+    const counter = older === 'worker' ? caller : worker;
+    const other = (at: number) => mailbox.send({ type: 'other' }, { idempotencyKey: `${at}` });
+    await Promise.all(Array.from({ length: 1_000 }, (_, at) => other(at)));
+    t.same((await pay('first')).context, { notes: ['pay'] }, 'the shard finds an older key');
+    await mailbox.send({ type: 'relay' });
+    await until(async () => (await counter.count('mailbox')).waiting === 1);
+    const late = await caller.create('mailbox', 'late');
+    await late.waitFor(({ context }) => context.notes !== undefined);
   });
 }

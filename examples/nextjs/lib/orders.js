@@ -25,7 +25,6 @@ export function orders() {
     dataDir: process.env.DATA_DIR ?? './data',
     // Next.js loads this module several times, in several processes. They share the directory.
     attach: true,
-    repeatActions: true,
   }).then(
     (durable) => {
       process.once('SIGTERM', () => durable.close());

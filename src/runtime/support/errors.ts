@@ -40,7 +40,7 @@ export const ERROR_CODES = {
   INTERRUPTED: 'A process signal or an AbortSignal stopped the operation.',
   NOT_FOUND: 'The durable instance, or the member of a family, does not exist.',
   STEP_FAILED: 'A machine threw, looped or made a state that cannot be stored. See `cause`.',
-  EVENT_IGNORED: 'A strict call takes no transition, or a failed durable instance ignores a send.',
+  EVENT_IGNORED: 'A strict call takes no transition.',
   INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
   INCOMPATIBLE: 'A stored instance or member does not fit the machine, or a later deploy keeps it.',

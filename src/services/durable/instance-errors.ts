@@ -47,6 +47,24 @@ export function unhandledFailure(key: string, snapshot: AnyMachineSnapshot): Con
   return instanceError(key, 'INSTANCE_FAILED', `${problem}; ${advice}`, { cause });
 }
 
+export function sendRefused(
+  key: string,
+  what: string,
+  { error }: AnyMachineSnapshot,
+): ConclaveError {
+  const problem = `${key} cannot handle ${what}, because it has failed: ${messageOf(error)}`;
+  const message = `${problem}; call retry(), and then send the event again`;
+  return instanceError(key, 'INSTANCE_FAILED', message, { cause: error });
+}
+
+export function keyReused(key: string, idempotencyKey: string, type: string): ConclaveError {
+  const problem =
+    `${key} has refused the event '${type}', because the idempotency key ` +
+    `${JSON.stringify(idempotencyKey)} was used for an event with another type or other data`;
+  const advice = 'give each event its own key, and repeat an event without any change';
+  return instanceError(key, 'USAGE', `${problem}; ${advice}`);
+}
+
 /** An instance cannot continue without its creation or its migration, so neither is skippable. */
 export function suspended(key: string, reason: string, isSkippable = true): ConclaveError {
   const other = isSkippable ? 'skip()' : 'delete()';
@@ -115,8 +133,10 @@ export function lockLost(key: string, cause?: ConclaveError): ConclaveError {
   );
 }
 
+/** Only a shard at cluster version 6 drops a message. */
 export function messageDropped(key: string): ConclaveError {
-  const message = `a message to ${key} was dropped, because the instance does not exist`;
+  const problem = `a message to ${key} was dropped, because the instance does not exist`;
+  const message = `${problem}; upgrade all servers, so that such a message waits`;
   return instanceError(key, 'NOT_FOUND', message);
 }
 

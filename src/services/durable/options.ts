@@ -45,7 +45,7 @@ export interface MachineOptions<M extends Machines = Machines> {
   readonly upgradesPerSecond?: number;
   /** How long finished instances are kept, in general or per machine; default: forever. */
   readonly expireAfterMs?: number | { readonly [Name in keyof M]?: number };
-  /** The same for failed instances. `Infinity` keeps them; default: `expireAfterMs`. */
+  /** The same for failed instances, which `expireAfterMs` does not cover; default: forever. */
   readonly expireFailedAfterMs?: number | { readonly [Name in keyof M]?: number };
   /** Keeps the recent steps of each instance, for `ref.history()`; default false. */
   readonly history?: boolean | HistoryOptions;
@@ -145,7 +145,6 @@ export function settingsOf(options: MachineOptions): HostSettings {
   const migrations = perMachine('migrate', migrate, machines, 'a function', (it) => {
     return typeof it === 'function';
   });
-  const expireAfterMs = expiriesOf('expireAfterMs', options);
   const leaseMs = integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000);
   const definitions = new Map<string, Definition>();
   for (const [name, machine] of entries) {
@@ -161,8 +160,8 @@ export function settingsOf(options: MachineOptions): HostSettings {
   }
   return {
     definitions,
-    expireAfterMs,
-    expireFailedAfterMs: new Map([...expireAfterMs, ...expiriesOf('expireFailedAfterMs', options)]),
+    expireAfterMs: expiriesOf('expireAfterMs', options),
+    expireFailedAfterMs: expiriesOf('expireFailedAfterMs', options),
     history: historyOf(options.history ?? false),
     concurrency: concurrencyOf(options.concurrency ?? {}, actors),
     retries: retriesOf(options.retries ?? {}, actors),

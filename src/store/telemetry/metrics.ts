@@ -53,6 +53,7 @@ export const METRICS = {
   ],
   durable_suspended_instances: ['gauge', 'machine', 'Suspended instances, in the whole cluster.'],
   durable_set_aside_instances: ['gauge', 'machine', 'Instances that have set an event aside.'],
+  durable_waiting_instances: ['gauge', 'machine', 'Missing instances that have messages waiting.'],
   durable_queued_instances: ['gauge', 'machine', 'Instances whose promises wait for a free slot.'],
   durable_queued_seconds: ['gauge', 'machine', 'The longest wait of a promise for a free slot.'],
   durable_overdue_seconds: ['gauge', 'machine', 'The longest wait of due work for a worker.'],

@@ -2,12 +2,12 @@
 import { inspect } from 'node:util';
 import type { StateValue } from 'xstate';
 import { ROLLBACK_LEASES } from '../../../actors/durable/deploy-order.js';
+import { createsRecipient } from '../../../actors/durable/messages.js';
 import {
   awaitsWorker,
   idOf,
   isBacklog,
   machineOf,
-  PLACEHOLDER,
   type View,
 } from '../../../actors/durable/protocol.js';
 import { ConclaveError, type ErrorCode, messageOf } from '../../runtime/support/errors.js';
@@ -15,7 +15,11 @@ import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { InstanceCounts } from '../../services/durable/api/counts.js';
 import type { DelegatedCall } from '../../services/durable/api/delegation.js';
 import type { DeployReport } from '../../services/durable/api/queries.js';
-import type { InstanceTimes, ListedView } from '../../services/durable/api/stored-instances.js';
+import {
+  type InstanceTimes,
+  isPlaceholder,
+  type ListedView,
+} from '../../services/durable/api/stored-instances.js';
 import { describeRetry } from '../../services/durable/definition.js';
 import {
   eventSetAside,
@@ -29,6 +33,7 @@ import {
   suspensionOf,
 } from '../../services/durable/record/header.js';
 import { type HistoryStep, readableJson } from '../../services/durable/record/history.js';
+import { eventTypeOf } from '../../services/durable/xstate/actor-tree.js';
 import {
   contentsOf,
   promiseRetriesOf,
@@ -106,7 +111,7 @@ export function printMachines(
 function noteWaiting(output: Output, waiting: ReadonlyMap<string, number>): void {
   for (const [machine, count] of waiting) {
     output.note(
-      escapeControls(`instances of '${machine}' that no worker has created yet: ${count}`),
+      escapeControls(`missing instances of '${machine}' that have messages waiting: ${count}`),
     );
   }
 }
@@ -114,14 +119,14 @@ function noteWaiting(output: Output, waiting: ReadonlyMap<string, number>): void
 /** Returns true, and prints the reason, if the call would have no effect on this instance. */
 export function printIfIgnored(output: Output, verb: DelegatedCall['type'], view: View): boolean {
   const instance = instanceOf(view);
-  const statuses = ['done', verb === 'send' ? 'failed' : 'active'];
+  const statuses = verb === 'send' ? ['done'] : ['done', 'active'];
   if (!statuses.includes(instance.status)) return false;
   const { hold, loading } = headerOf(view.record);
   // An expired lock or a failed load needs a worker, although the status does not show it yet.
   if (loading || (hold && !hasValidLock(view))) return false;
   const reason =
     verb === 'send'
-      ? 'a finished or failed instance ignores events'
+      ? 'a finished instance ignores events'
       : `the instance has no failed work to ${verb}`;
   printIgnored(output, view, reason);
   return true;
@@ -281,7 +286,7 @@ function instanceOf(view: View): ReturnType<typeof decodeInstance> {
     return instance;
   } catch (cause) {
     const error = `cannot decode the record (${messageOf(cause)}); restore or delete the instance`;
-    return { ...decodeInstance({ ...view, record: '' }), status: 'unreadable', error };
+    return { ...decodeInstance({ ...view, record: '', inbox: [] }), status: 'unreadable', error };
   }
 }
 
@@ -289,9 +294,9 @@ function decodeInstance(view: View) {
   const { status, value, context, output, error, timers, setAside } = contentsOf(view);
   const progress = headerOf(view.record);
   const problems = {
-    waiting: view.record === PLACEHOLDER ? NO_WORKER : undefined,
     suspended: suspensionOf(progress),
     retrying: progress.hold?.type === 'backoff' ? progress.hold.error : undefined,
+    waiting: isPlaceholder(view) ? reasonForWaiting(view) : undefined,
     failed: status !== 'error' ? undefined : typeof error === 'string' ? error : inspect(error),
     'set-aside': setAside[0] && eventSetAside(view.key, setAside[0].type).message,
   };
@@ -305,6 +310,12 @@ function decodeInstance(view: View) {
     promiseRetries: retries.length > 0 ? retries : undefined,
     setAside: setAside.length > 0 ? asJson(setAside) : undefined,
   };
+}
+
+function reasonForWaiting({ inbox }: View): string {
+  const [first] = inbox;
+  if (first === undefined || inbox.some(createsRecipient)) return NO_WORKER;
+  return `a message ('${eventTypeOf(first)}') waits for this instance; create it, or use delete`;
 }
 
 function headingOf({ machine, id, value, status, error }: ReturnType<typeof instanceOf>): string {

@@ -2,10 +2,12 @@
  * Bounds how long a message between instances waits when there are no faults. A message passes two
  * queues: its sender's outbox and its recipient's inbox. Each queue must keep moving.
  */
+import { createsRecipient } from '../../../actors/durable/messages.js';
 import {
   type COMMIT,
   isFailing,
   isLocked,
+  lacksState,
   type RequestOf,
   type Transfer,
   type View,
@@ -64,7 +66,9 @@ export class MessageDelays {
   }
 
   #watchInbox(key: string, nowMicros: number): void {
-    if (this.#blocked.has(key) || this.#read(key).inbox.length === 0) this.#inboxes.delete(key);
+    const { record, inbox } = this.#read(key);
+    const isDue = lacksState(record) ? inbox.some(createsRecipient) : inbox.length > 0;
+    if (this.#blocked.has(key) || !isDue) this.#inboxes.delete(key);
     else getOrAdd(this.#inboxes, key, () => nowMicros);
   }
 

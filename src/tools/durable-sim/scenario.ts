@@ -158,6 +158,10 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     this.#faultMicros = FAULT_MICROS * world.sim.stream('plan.faults').pick([1, 1, 1, 10]);
     this.store = new SimStore({
       shards: SHARDS,
+      reports: {
+        fail: (invariant, detail) => this.fail(invariant, detail),
+        sometimes: (name) => this.sim.sometimes(name),
+      },
       nowMicros: () => this.clock.nowMicros,
       notify: (name, shard) => this.processes.find((it) => it.host.name === name)?.notify(shard),
       committed: (commit) => this.committed(commit),
@@ -318,7 +322,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   #disturbProcess(kind: 'crash' | 'shutdown' | 'partition'): (() => void) | undefined {
     const at = this.random.below(this.processes.length);
     const process = this.processes[at] as SimProcess;
-    if (!process.isAlive || process.isCutOff) return undefined;
+    if (!process.isAlive || process.isCutOff || process.isClosing) return undefined;
     const text = { crash: 'crashes', shutdown: 'shuts down', partition: 'is cut off' }[kind];
     if (!this.sim.allowsFault(kind, process.address, text)) return undefined;
     if (kind === 'partition') {
@@ -329,12 +333,20 @@ export class DurableRun implements ScenarioRun, ClientWorld {
         process.retry();
       };
     }
-    if (kind === 'shutdown') process.host.close(() => {});
-    process.kill();
-    // A machine that loses power closes no connection, and a server's report may be lost.
-    const notified = this.processes.filter((_, other) => (other + this.#commits) % 2 === 0);
-    for (const { host } of notified) host.departures.add(process.address);
+    const stop = (): void => {
+      if (!process.isAlive) return;
+      if (kind === 'shutdown') process.host.close(() => {});
+      process.kill();
+      // A machine that loses power closes no connection, and a server's report may be lost.
+      const notified = this.processes.filter((_, other) => (other + this.#commits) % 2 === 0);
+      for (const { host } of notified) host.departures.add(process.address);
+    };
+    // Like `close()`, a shutdown waits for the running promises. The end of the fault is its limit.
+    process.isClosing = true;
+    if (kind === 'shutdown') process.host.pool.drain(() => this.clock.after(0, stop));
+    else stop();
     return () => {
+      stop();
       this.sim.narrate(process.address, 'restarts');
       this.processes[at] = new SimProcess(this, `p${at}`);
     };
@@ -388,7 +400,8 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     // A call that was made at this instant has neither an alarm nor a request in flight yet.
     const hasCalls = this.processes.some((it) => it.isAlive && it.host.usage.pendingCalls > 0);
     this.#isSettled = isEnd && isQuiet && !hasCalls && this.#healed !== undefined;
-    if (this.settings.expireAfterMs.size > 0) this.#forgetExpired();
+    const { expireAfterMs, expireFailedAfterMs } = this.settings;
+    if (expireAfterMs.size + expireFailedAfterMs.size > 0) this.#forgetExpired();
   }
 
   #renewLeases(leaseMicros: number): void {
@@ -401,7 +414,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   #forgetExpired(): void {
     for (const key of this.#instances.keys()) {
       const { record } = this.store.ask(shardOf(key, SHARDS), READ, { host: '', key });
-      if (record === '') this.#instances.delete(key);
+      if (stateOf(record) === '') this.#instances.delete(key);
     }
   }
 }

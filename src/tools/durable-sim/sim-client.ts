@@ -1,6 +1,7 @@
 /** A simulated caller, which follows a script and changes to another process after a crash. */
 
 import { IDEMPOTENCY_KEYS_MAX, machineOf } from '../../../actors/durable/protocol.js';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import { ConclaveError, hasCode, usage } from '../../runtime/support/errors.js';
 import type { Request } from '../../services/durable/instance/calls.js';
 import { lacksHandler } from '../../services/durable/instance-errors.js';
@@ -10,6 +11,7 @@ import { copyOf } from '../../services/durable/record/values.js';
 import { hasPlainActions } from '../../services/durable/xstate/declared-actions.js';
 import { show } from '../replicated-sim/values.js';
 import { hasBackpressure } from './backpressure.js';
+import { KEY_PROMISE_MICROS } from './retention-checker.js';
 import type { ProcessWorld, SimProcess } from './sim-process.js';
 import type { Script } from './workflow.js';
 
@@ -33,6 +35,8 @@ export class SimClient implements Script {
   readonly #steps: Step[] = [];
   /** The `send` calls that have succeeded or were undone. */
   readonly #finished: Call[] = [];
+  /** When this client first made each call. */
+  readonly #sentMicros = new Map<Request, number>();
 
   constructor(world: ClientWorld, name: string) {
     this.#world = world;
@@ -101,15 +105,30 @@ export class SimClient implements Script {
 
   /** Repeats an old call through any process, as a late retry does. It must have no effect. */
   #repeatFinished(): void {
-    const { random, settings, sendCounts } = this.#world;
+    const { random, settings, sendCounts, clock } = this.#world;
     const { key, request } = random.pick(this.#finished);
+    // The repeated call may take a while to reach the store.
+    const isOld = clock.nowMicros - (this.#sentMicros.get(request) ?? 0) > KEY_PROMISE_MICROS / 2;
     const mayForget =
       settings.expireAfterMs.has(machineOf(key)) ||
-      (sendCounts.get(key) ?? 0) > IDEMPOTENCY_KEYS_MAX;
+      settings.expireFailedAfterMs.has(machineOf(key)) ||
+      (isOld && (sendCounts.get(key) ?? 0) > IDEMPOTENCY_KEYS_MAX());
     const { isAlive, host } = this.#world.pickProcess();
     if (mayForget || !isAlive || host.isClosed) return;
     if (!this.#world.sim.allowsFault('repeat', this.#name, `repeats a call to ${key}`)) return;
-    host.call(key, copyOf(request), () => {});
+    if (request.type === 'send' && random.bernoulli(1, 4)) this.#reuseKey(host, key, request);
+    else host.call(key, copyOf(request), () => {});
+  }
+
+  /** Sends another event with a used key. Only a finished instance may have left it unused. */
+  #reuseKey(host: SimProcess['host'], key: string, request: Request & { type: 'send' }): void {
+    const event = { ...copyOf(request.event), isAnotherEvent: true };
+    host.call(key, { ...request, event }, (result) => {
+      if (hasCode(result, 'USAGE')) this.#world.sim.sometimes('durable.reusedKeys');
+      if (result instanceof ConclaveError || result?.status !== 'active') return;
+      const detail = `${key} has accepted another event with the key '${request.idempotencyKey}'`;
+      this.#world.fail('durable.sendOnce', detail);
+    });
   }
 
   /** Follows the advice of an undone send. A late retry with the old key must have no effect. */
@@ -141,6 +160,7 @@ export class SimClient implements Script {
     let isRefused = false;
     process.deathListeners.add(retry);
     for (const { request } of calls) {
+      getOrAdd(this.#sentMicros, request, () => world.clock.nowMicros);
       const argument =
         request.type === 'send' ? request.event : (request as { input?: unknown }).input;
       world.sim.kernel.narrator?.say(

@@ -48,6 +48,7 @@ export class SimProcess {
   readonly deathListeners = new Set<() => void>();
   isAlive = true;
   isCutOff = false;
+  isClosing = false;
   requestsInFlight = 0;
   readonly #world: ProcessWorld;
   /** The messages that wait for a partition or a failover to end. The real client retries them. */
@@ -72,8 +73,8 @@ export class SimProcess {
       },
       startJob: (job) => this.#startJob(job),
       onError: ({ code, message, cause }) => {
-        // A message may be addressed to an instance that has expired.
-        if (code === 'NOT_FOUND') world.sim.sometimes('durable.droppedMessages');
+        // The instance of a stored call may be missing, or that call may not have been storable.
+        if (code === 'NOT_FOUND') world.sim.sometimes('durable.lostCalls');
         else if (hasCode(cause, 'INTERRUPTED')) world.sim.sometimes('durable.undoneCalls');
         // A partition may cost a process its lock, and with it the event of a callback.
         else if (code === 'TIMEOUT') world.sim.sometimes('durable.lostLocks');

@@ -3,6 +3,7 @@
  * executes each command exactly once. The other scenarios check that the replicated store does.
  */
 
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { ByteReader, concatenate } from '../../../actors/codec/bytes.js';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import {
@@ -18,26 +19,42 @@ import {
   type RequestOf,
   shardOf,
   TRACKED_COMMIT,
+  TRACKED_SYNC,
+  type View,
 } from '../../../actors/durable/protocol.js';
 import { MessageDelays } from './message-delays.js';
+import { RetentionChecker, type RetentionReports } from './retention-checker.js';
 
 export interface SimStoreOptions {
   readonly shards: number;
+  /** The cluster version until `upgrade` is called; default: the newest. */
+  readonly clusterVersion?: number | undefined;
+  /** Receives the findings of a `RetentionChecker`; default: that checker does not run. */
+  readonly reports?: RetentionReports;
   nowMicros(): number;
   notify(host: string, shard: number): void;
   committed(commit: RequestOf<typeof COMMIT>): void;
 }
 
 export class SimStore {
-  readonly messages = new MessageDelays((key) =>
-    this.ask(shardOf(key, this.shards), READ, { host: '', key }),
-  );
+  readonly messages = new MessageDelays((key) => this.#read(key));
+  readonly #retention: RetentionChecker | undefined;
   readonly #options: SimStoreOptions;
   readonly #shards: DurableMachine[];
 
   constructor(options: SimStoreOptions) {
     this.#options = options;
     this.#shards = Array.from({ length: options.shards }, (_, shard) => this.#emptyShard(shard));
+    const { reports } = options;
+    this.#retention = reports && new RetentionChecker((key) => this.#read(key), reports);
+    this.upgrade(options.clusterVersion);
+  }
+
+  /** Applies the commands that the leaders propose at this cluster version. */
+  upgrade(clusterVersion = CLUSTER_VERSION): void {
+    for (const [shard, machine] of this.#shards.entries()) {
+      for (const it of machine.upgradeCommands(clusterVersion)) this.execute(shard, 'once', it);
+    }
   }
 
   get shards(): number {
@@ -57,10 +74,15 @@ export class SimStore {
     if (isCommit && decodeReply(COMMIT, result).status === 'done') {
       const commit = COMMIT.request.read(new ByteReader(bytes.subarray(1)));
       this.messages.committed(shard, commit, timeMicros);
+      this.#retention?.committed(commit, timeMicros);
       this.#options.committed(commit);
     } else if (bytes[0] === DELIVER.code || bytes[0] === FLUSH.code) {
       const transfer = DELIVER.request.read(new ByteReader(bytes.subarray(1)));
-      this.messages.delivered(transfer, decodeReply(DELIVER, result).next, timeMicros);
+      const { next } = decodeReply(DELIVER, result);
+      this.messages.delivered(transfer, next, timeMicros);
+      this.#retention?.delivered(transfer, next);
+    } else if (bytes[0] === TRACKED_SYNC.code && this.#retention !== undefined) {
+      for (const view of decodeReply(TRACKED_SYNC, result).claims) this.#retention.claimed(view);
     }
     return result;
   }
@@ -84,6 +106,10 @@ export class SimStore {
 
   snapshotOf(shard: number): Uint8Array {
     return concatenate([...(this.#shards[shard] as DurableMachine).snapshot()]);
+  }
+
+  #read(key: string): View {
+    return this.ask(shardOf(key, this.shards), READ, { host: '', key });
   }
 
   #emptyShard(shard: number): DurableMachine {

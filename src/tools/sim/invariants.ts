@@ -210,6 +210,8 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   'durable.stub': ['valid stubs', 'Each promise has a synchronous stub.'],
   'durable.oneCallback': ['single callback', 'At most one process runs a callback.'],
   'durable.messageDelay': ['prompt messages', 'Without faults, a message arrives in bounded time.'],
+  'durable.waitingMessage': ['waiting messages', 'A message waits for its missing recipient.'],
+  'durable.sendOnce': ['idempotent sends', 'An idempotency key applies one event, once.'],
 
   // All runs.
   liveness: ['liveness', 'After the faults stop, the workload finishes within its time limit.'],

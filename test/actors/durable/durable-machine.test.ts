@@ -99,7 +99,7 @@ test('only the delete of a record with a header returns the last view', async (t
 });
 
 test('an instance remembers its newest idempotency keys', async (t) => {
-  const keys = Array.from({ length: IDEMPOTENCY_KEYS_MAX }, (_, at) => String(at));
+  const keys = Array.from({ length: IDEMPOTENCY_KEYS_MAX() }, (_, at) => String(at));
   const shard = shardWith({ idempotencyKeys: keys }, {}, { idempotencyKeys: ['new'] });
   t.equal(shard.view().idempotencyKeys.join(), [...keys.slice(1), 'new'].join());
 });
@@ -301,7 +301,11 @@ test('a snapshot has the oldest version that can hold the state', async (t) => {
   shard.run(ROLL_CALL, {});
   shard.run(ANNOUNCE, { host: 'a', leaseMicros: LEASE, revision: 0, deploys: [] });
   t.equal(version(), 4);
-  for (const unknown of [0, 5]) {
+  t.same(shard.machine.upgradeCommands(6), []);
+  for (const command of shard.machine.upgradeCommands(7)) shard.apply(command);
+  shard.run(ROLL_CALL, {});
+  t.same([version(), shard.machine.upgradeCommands(7)], [5, []]);
+  for (const unknown of [0, 6]) {
     const bytes = snapshotOf(new Shard().machine).with(0, unknown);
     t.throws(() => shard.machine.restore(bytes), /unsupported snapshot version/);
   }

@@ -110,7 +110,7 @@ test('a send whose lock was lost does not run its actions again after skip()', a
   t.equal(runs, 1);
 });
 
-test('an event that a failed instance ignored can be sent again after retry()', async (t) => {
+test('an event that a failed instance refused can be sent again after retry()', async (t) => {
   const cluster = new TestCluster();
   let runs = 0;
   const src = fromPromise(async () => runs++ > 0 || Promise.reject(new Error('declined')));
@@ -118,7 +118,7 @@ test('an event that a failed instance ignored can be sent again after retry()', 
   const ref = await cluster.start(machineOf({ initial: 'open', states })).create('1');
   const close = () => ref.send({ type: 'close' }, { idempotencyKey: 'k' });
   await cluster.advance();
-  await close();
+  await t.rejects(close(), { code: 'INSTANCE_FAILED' });
   await ref.retry();
   t.equal((await close()).value, 'closed');
 });

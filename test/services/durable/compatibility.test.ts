@@ -327,7 +327,7 @@ test('values: an object that a restore would break is refused, with the remedy',
   await t.rejects(restored(new Registry(), { Registry }), { message: /private state/ });
 });
 
-test('values: an error keeps its fields, and a warning reports any loss', async (t) => {
+test('values: an error keeps its nested data only if its class is listed', async (t) => {
   const warnings = t.capture(process, 'emitWarning', () => {});
   const error = new HttpError('busy', {
     cause: new AggregateError([new DOMException('a', 'AbortError')]),
@@ -337,11 +337,10 @@ test('values: an error keeps its fields, and a warning reports any loss', async 
   t.same([listed.status, listed.stack, listed.cause.errors[0].code], [503, error.stack, 20]);
   t.same(warnings(), []);
   const unlisted = await restored(Object.assign(error, { reply: { code: 1, retry: () => {} } }));
-  t.same([unlisted.message, unlisted.status, unlisted.reply.code], ['busy', 503, 1]);
-  t.match(
-    warnings().map(({ args }) => args[0]),
-    [/list { HttpError }/, /function at 'retry'/],
-  );
+  t.same([unlisted.message, unlisted.status, unlisted.reply], ['busy', 503, undefined]);
+  t.same(warnings(), []);
+  t.equal((await restored(error, { HttpError })).reply.code, 1);
+  t.match(warnings()[0]?.args[0], /function at 'retry'/);
 });
 
 test('values: a function in the input object of an invoke survives', async (t) => {

@@ -35,6 +35,7 @@ test('durable: instances are created, stepped, listed, counted and deleted', asy
     suspended: 0,
     retrying: 0,
     retryingPromise: 0,
+    waiting: 0,
     states: { unpaid: 1, paying: 0, paid: 1, cancelled: 0 },
   });
   t.same(await idsOf(durable.list('order')), ['42', '43']);
@@ -83,7 +84,7 @@ test('durable: timers and promises continue after a restart', async (t) => {
   t.teardown(() => first.close());
   await (await first.create('order', 'a', { input: { cents: 1 } })).send({ type: 'pay' });
   await first.create('order', 'b', { input: { cents: 1, timeoutMs: 500 } });
-  await first.close();
+  await first.close({ drainMs: 0 });
 
   const second = await startDurable(charging(Promise.resolve('done')));
   t.teardown(() => second.close());

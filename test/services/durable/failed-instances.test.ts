@@ -1,15 +1,6 @@
-/** The expiry and the migration of failed instances, and the events that they ignore. */
+/** The expiry and the migration of failed instances, and the events that they refuse. */
 import { test } from 'tap';
-import {
-  deploy,
-  errorCodes,
-  GO,
-  Jobs,
-  LEASE_MS,
-  outcomeOf,
-  type Untyped,
-  untyped,
-} from './fixtures.js';
+import { deploy, GO, Jobs, LEASE_MS, outcomeOf, type Untyped, untyped } from './fixtures.js';
 import { Operator } from './histories/operator.js';
 import { TestCluster } from './test-cluster.js';
 
@@ -37,13 +28,13 @@ async function finish(options: Untyped = {}) {
   return { cluster, jobs, done, failed, machineWith };
 }
 
-test('expireFailedAfterMs applies to failed instances, and defaults to expireAfterMs', async (t) => {
+test('only expireFailedAfterMs expires a failed instance', async (t) => {
   const expireAfterMs = 1_000;
   for (const [options, ...expected] of [
-    [{ expireAfterMs }, 'NOT_FOUND', 'NOT_FOUND'],
-    [{ expireAfterMs, expireFailedAfterMs: {} }, 'NOT_FOUND', 'NOT_FOUND'],
-    [{ expireAfterMs, expireFailedAfterMs: Infinity }, 'NOT_FOUND', 'ok'],
-    [{ expireAfterMs, expireFailedAfterMs: { m: 1_001 } }, 'NOT_FOUND', 'ok'],
+    [{ expireAfterMs }, 'NOT_FOUND', 'INSTANCE_FAILED'],
+    [{ expireAfterMs, expireFailedAfterMs: {} }, 'NOT_FOUND', 'INSTANCE_FAILED'],
+    [{ expireAfterMs, expireFailedAfterMs: Infinity }, 'NOT_FOUND', 'INSTANCE_FAILED'],
+    [{ expireAfterMs, expireFailedAfterMs: { m: 1_001 } }, 'NOT_FOUND', 'INSTANCE_FAILED'],
     [{ expireFailedAfterMs: 1_000 }, 'ok', 'NOT_FOUND'],
   ]) {
     const { cluster, done, failed } = await finish(options);
@@ -57,7 +48,7 @@ test('expireFailedAfterMs applies to failed instances, and defaults to expireAft
 });
 
 test('a failed instance that is kept can be retried later, and then expires', async (t) => {
-  const options = { expireAfterMs: 1_000, expireFailedAfterMs: Infinity };
+  const options = { expireAfterMs: 1_000 };
   const { cluster, jobs, failed } = await finish(options);
   await cluster.advance(60_000);
   await failed.retry();
@@ -69,20 +60,20 @@ test('a failed instance that is kept can be retried later, and then expires', as
   await t.rejects(failed.send(GO), { code: 'NOT_FOUND' });
 });
 
-test('only a plain send that a failed instance ignores is reported, and only once', async (t) => {
+test('a failed instance rejects each send, except a duplicate', async (t) => {
   const { cluster, done, failed, machineWith } = await finish();
   await done.send(GO);
   await failed.send(GO, { idempotencyKey: 'used' });
   await t.rejects(failed.send(GO, { strict: true }), { code: 'EVENT_IGNORED' });
-  t.same(cluster.errors, []);
-  // A process without a cached record takes the step twice.
-  t.equal((await cluster.start(machineWith({})).get('failed').send(GO)).status, 'error');
-  t.match(cluster.errors, [
-    { code: 'EVENT_IGNORED', id: 'failed', message: /'go' because it has failed; call retry/ },
-  ]);
+  await t.rejects(cluster.start(machineWith({})).get('failed').send(GO, { create: true }), {
+    code: 'INSTANCE_FAILED',
+    id: 'failed',
+    message: /'go', because it has failed: down; call retry/,
+    cause: { message: 'down' },
+  });
   await deploy(cluster, machineWith({ added: {} }));
-  t.equal(await outcomeOf(failed.send(GO)), 'ok', 'an outdated process does not refuse the send');
-  t.equal(errorCodes(cluster).filter((it) => it === 'EVENT_IGNORED').length, 2);
+  t.equal(await outcomeOf(failed.send(GO)), 'INSTANCE_FAILED', 'so does an outdated process');
+  t.same(cluster.errors, []);
 });
 
 test('the state that retry() restores follows each migration', async (t) => {

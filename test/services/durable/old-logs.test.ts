@@ -26,6 +26,13 @@ const ADD = { type: 'add' };
 const KEY = { idempotencyKey: 'k' };
 const recipient = ({ event }: Untyped) => instanceRef('m', event.to);
 
+/** The store of an old log, after its leaders have upgraded the shards. */
+function upgraded(log: string) {
+  const { cluster } = replay(log);
+  cluster.store.upgrade();
+  return cluster;
+}
+
 /** The machine of the logs of orders. */
 function order(charge: (id: string) => void) {
   const actors = { charge: fromPromise(async ({ input }: Untyped) => charge(input)) };
@@ -65,7 +72,7 @@ function afterCrash(log: string) {
       post: { actions: sendTo(recipient, ADD) },
     },
   });
-  const { cluster } = replay(log);
+  const cluster = upgraded(log);
   return { cluster, action, start: (options = {}) => cluster.start(machine, options) };
 }
 
@@ -87,7 +94,7 @@ test('each log replays with its recorded replies, to the state of its snapshots'
 // delayed event.
 for (const version of [2, 3, 4, 5]) {
   test(`workers finish the jobs, timers and messages of cluster version ${version}`, async (t) => {
-    const { cluster } = replay(`orders at version ${version}`);
+    const cluster = upgraded(`orders at version ${version}`);
     cluster.sweeps = true;
     const charged: string[] = [];
     const machine = order((id) => charged.push(id));
@@ -107,7 +114,7 @@ for (const version of [2, 3, 4, 5]) {
 }
 
 test('an instance continues after the refused commits of a host without a deploy', async (t) => {
-  const { cluster } = replay('unnamed deploy');
+  const cluster = upgraded('unnamed deploy');
   const worker = cluster.start(order(() => {}));
   await cluster.advance(2 * LEASE_MS);
   t.same(
@@ -118,7 +125,7 @@ test('an instance continues after the refused commits of a host without a deploy
 
 test('an instance from cluster version 2 matches only the times that are certain', async (t) => {
   // The instance was created at 1 ms, and updated at 10 ms.
-  const { cluster } = replay('times');
+  const cluster = upgraded('times');
   const { backend, get } = cluster.start(createMachine({}), { history: true });
   const isListed = async (range: ListRangeOptions) => {
     return !(await viewsOf({ backend, machine: 'm', options: {} }, [], range).next()).done;
@@ -194,7 +201,7 @@ for (const remedy of ['retry', 'delete'] as const) {
     t.equal(action.runs, 0);
     await ref[remedy]();
     await cluster.advance();
-    if (remedy === 'delete') t.match(cluster.errors.at(-1), { message: /message .* dropped/ });
+    if (remedy === 'delete') t.match(await process.count(), { suspended: 0, waiting: 0 });
     else t.equal((await ref.getSnapshot()).context.n, 8);
   });
 }
@@ -215,7 +222,7 @@ test('one sweep stores the details that the timers of cluster version 5 lack', a
     return createMachine({ context: { reminders: 0, fees: 0 }, after });
   };
   const feeMs = 200_000;
-  const { cluster } = replay('timers without details');
+  const cluster = upgraded('timers without details');
   cluster.sweeps = true;
   const before = storedView(cluster).version;
   const unchanged = await deploy(cluster, bill(200, feeMs));
@@ -238,7 +245,7 @@ for (const encoding of ['plain', 'structured']) {
       [[{ type: 'no', params: centsOf }, and(['no']), () => false], 'active,active'],
       [[], 'retrying,set-aside'],
     ] as const) {
-      const { cluster } = replay(`${encoding} delayed events`);
+      const cluster = upgraded(`${encoding} delayed events`);
       const remind = guards.map((guard) => ({ guard, actions: note }));
       const machine = createMachine({ on: { later: {}, remind } }, { guards: { no: () => false } });
       await (await deploy(cluster, machine)).get('1').send(GO);

@@ -22,7 +22,7 @@ export const OLD_LOGS: Readonly<Record<string, OldLog>> = JSON.parse(
 /** Applies a log to empty shards. The hosts that have written the log count as crashed. */
 export function replay(name: string): { cluster: TestCluster; replies: string[] } {
   const { entries, snapshots } = OLD_LOGS[name] as OldLog;
-  const cluster = new TestCluster(snapshots.length);
+  const cluster = new TestCluster(snapshots.length, 6);
   // New hosts must not repeat the lock tokens of the recorded hosts.
   cluster.lastRandom = 1_000_000;
   const replies = entries.map(({ shard, atMs, command }) => {

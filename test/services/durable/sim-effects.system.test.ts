@@ -2,8 +2,8 @@
 
 import { assign, emit, setup } from 'xstate';
 import type { COMMIT, RequestOf } from '../../../actors/durable/protocol.js';
+import { isMarkedKey, marked } from '../../../actors/durable/protocol.js';
 import { durableScenario, type Workflow } from '../../../src/entry/durable.js';
-import { isMarkedKey, marked } from '../../../src/services/durable/instance/interrupted.js';
 import type { HostPorts } from '../../../src/services/durable/ports.js';
 import { headerOf, stateOf } from '../../../src/services/durable/record/header.js';
 import { decode } from '../../../src/services/durable/record/values.js';

@@ -10,6 +10,7 @@ import {
   isLocked,
   isStaleRevision,
   type Operation,
+  PLACEHOLDER,
   READ,
   type ReplyOf,
   type RequestOf,
@@ -109,8 +110,10 @@ const workflow: Workflow<{ node: typeof node }> = {
   workload: ({ client, random }) => {
     for (const [at, id] of [...IDS, ...IDS].entries()) {
       const script = client();
-      for (const other of IDS) script.create('node', other, { input: other });
-      script.sleep(300).send('node', IDS.at(-1) as string, { type: 'late' });
+      // The first messages to `a` wait for its creation.
+      if (id === 'a') script.sleep(6_000);
+      for (const other of [id, 'd']) script.create('node', other, { input: other });
+      script.sleep(300).send('node', 'd', { type: 'late' });
       for (let n = 1; n <= ROUNDS; n++) {
         if (random() < 0.6) script.sleep(Math.floor(random() * 3) * 3_000);
         script.send('node', id, { type: 'call', from: `client ${at}`, n, to: IDS[(at + 1) % 4] });
@@ -175,6 +178,7 @@ scaledTest(
       // These two count crashes in the actions of a call, and in those of a message.
       'durable.undoneCalls',
       'durable.operatorInterventions',
+      ...['messagesAwaitedCreation', 'olderKeys', 'reusedKeys'].map((it) => `durable.${it}`),
       ...['crash', 'shutdown', 'partition', 'failover'].map((it) => `durable.faults.${it}`),
     ];
     checkSample(t, { seeds: 40, sample: seedsUpTo(10), run, reached });
@@ -237,6 +241,8 @@ function tampering<Request, Reply>(
       const reader = new ByteReader(bytes.subarray(1));
       const request = operation.request.read(reader);
       const revision = reader.isAtEnd ? undefined : reader.number();
+      if (!reader.isAtEnd)
+        Object.assign(request as object, { extension: operation.extension?.read(reader) });
       const tampered = change.request?.(request, shard, run()) ?? request;
       const changed = encodeRequest(operation, tampered, revision);
       ports.request(shard, kind, changed, (outcome) => {
@@ -277,8 +283,31 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug, knownSeed?: number
   ],
   [
     'idempotency keys are not stored',
-    /order: \d+ from client/,
+    /order: \d+ from client|accepted another event/,
     tamperingCommits({ request: (it) => ({ ...it, idempotencyKeys: [] }) }),
+  ],
+  [
+    'a key is used twice',
+    /applied the send with the key 'again' twice/,
+    tamperingCommits({
+      request: (it) => ({ ...it, idempotencyKeys: [...it.idempotencyKeys, 'again'] }),
+    }),
+  ],
+  [
+    'the digests of events are not stored',
+    /accepted another event/,
+    tampering(TRACKED_COMMIT, { request: (it) => ({ ...it, extension: undefined }) }),
+  ],
+  [
+    'a creation removes the messages that wait for it',
+    /messages must wait for node\/a/,
+    tamperingCommits({
+      request: (it, shard, { store }) => {
+        const { version, record } = store.ask(shard, READ, it);
+        if (record !== PLACEHOLDER) return it;
+        return { ...it, expected: version, record: '', extension: undefined };
+      },
+    }),
   ],
   [
     'messages are delivered in reverse',
@@ -353,7 +382,7 @@ for (const [what, caught, bug, knownSeed = 1] of BUGS) {
 test('sim: clients repeat finished calls, which must be deduplicated without any fault', async (t) => {
   const bug = tamperingCommits({ request: (it) => ({ ...it, idempotencyKeys: [] }) });
   const { violations } = simulate({ scenario: scenarioWith(bug), seed: 1, isCalm: true });
-  t.match(violations[0]?.detail, /order: \d+ from client/);
+  t.match(violations[0]?.detail, /order: \d+ from client|accepted another event/);
 });
 
 repeatTest('conclave sim MODULE: a failure prints the command that replays it', async (t) => {

@@ -64,6 +64,7 @@ test('a failing timer backs off, is suspended, and lets no event overtake it', a
     suspended: 0,
     retrying: 1,
     retryingPromise: 0,
+    waiting: 0,
     states: { open: 1 },
   });
   await t.rejects(ref.send({ type: 'bid' }), { code: 'STEP_FAILED', message: /earlier step/ });

@@ -64,9 +64,10 @@ export class TestCluster {
   readonly #timers = new Set<Timer>();
   #nowMs = 1;
 
-  constructor(shards = 1) {
+  constructor(shards = 1, clusterVersion?: number) {
     this.store = new SimStore({
       shards,
+      clusterVersion,
       nowMicros: () => 1000 * this.#nowMs,
       notify: (name, shard) => {
         if (!this.dropsHints) queueMicrotask(() => this.#hosts.get(name)?.notified(shard));

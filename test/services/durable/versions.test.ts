@@ -55,11 +55,6 @@ test('a warning names each part of a value that a restore loses', async (t) => {
   const lossy = {
     symbol: { [Symbol('key')]: 1 },
     hidden: Object.defineProperty({}, 'id', { value: 1 }),
-    getter: {
-      get total() {
-        return 1;
-      },
-    },
     match: /a/.exec('a'),
     map: Object.assign(new Map(), { limit: 1 }),
     pattern: Object.assign(/a/g, { lastIndex: 1 }),

@@ -84,7 +84,7 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
     visualize: true,
     onError: ({ code }) => codes.push(code),
   });
-  t.teardown(() => durable.close());
+  t.teardown(() => durable.close({ drainMs: 0 }));
   for (const id of ['slow', 'bad']) await durable.create('mail', id, { input: id });
   await durable.get('mail', 'bad').waitFor(({ status }) => status === 'error');
   t.same(await durable.count('mail'), {
@@ -93,6 +93,7 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
     suspended: 0,
     retrying: 0,
     retryingPromise: 0,
+    waiting: 0,
     states: { sending: 1 },
   });
   const idsOf = async (options: { state?: 'sending'; failed?: boolean; suspended?: boolean }) => {
@@ -130,6 +131,7 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
     suspended: 1,
     retrying: 0,
     retryingPromise: 0,
+    waiting: 0,
     states: { sending: 0 },
   });
   t.same(await idsOf({ suspended: true }), ['slow']);
@@ -216,13 +218,14 @@ repeatTest('a retried promise appears in count, list and the visualizer', inChro
     { actors: { charge } },
   );
   const retries = { charge: { backoff: (attempt: number) => (attempt < 2 ? 0 : 3_600_000) } };
-  await using durable = await startDurable({
+  const durable = await startDurable({
     memory: true,
     machines: { m },
     retries,
     replicas: 1,
     visualize: true,
   });
+  t.teardown(() => durable.close({ drainMs: 0 }));
   for (const id of ['slow', 'bad']) await durable.create('m', id, { input: id });
   const page = await openPage(t, await openBrowser(t), durable.visualizerAddress);
   await page.locator('[data-id="slow"]').waitFor();

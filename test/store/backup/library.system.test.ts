@@ -269,6 +269,7 @@ test('startDurable: transfers keep their total, and timers and promises resume',
     t.equal(await totalAfterRound(bank), 0);
     await bank.get('job', 'j').waitFor((it) => it.matches({ promise: 'done', timer: 'done' }));
   }
+  await old.close({ drainMs: 0 });
 });
 
 test('recover: durable groups from different moments exchange messages again', async (t) => {

@@ -37,6 +37,7 @@ tests:
       - { series: 'conclave_durable_set_aside_instances{machine="a"}', values: "0x61" }
       - { series: 'conclave_durable_retrying_instances{machine="b"}', values: "0x61" }
       - { series: 'conclave_durable_set_aside_instances{machine="b"}', values: "0x30 2x30" }
+      - { series: 'conclave_durable_waiting_instances{instance="a"}', values: "0x10 1x5 0x13 2x30" }
       - series: 'conclave_durable_retrying_promise_instances{instance="a"}'
         values: "0x10 3x7 0x11 2x30"
       - series: 'conclave_durable_retrying_promise_instances{instance="b"}'
@@ -72,5 +73,6 @@ tests:
           - { labels: '{alertname="ConclaveStatechartsSuspended"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsBlocked"}', value: 2 }
           - { labels: '{alertname="ConclaveStatechartsRetryingPromises"}', value: 1 }
+          - { labels: '{alertname="ConclaveStatechartsWaiting"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsQueued"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsOverdue"}', value: 1 }

@@ -45,7 +45,7 @@ test('instances: an ignored call and a failed retry do not look successful', asy
   const output = { report: () => {}, print: (it: string) => lines.push(it) } as never;
   const viewOf = (id: string) => cluster.store.ask(0, READ, { host: '', key: `m/${id}` });
   const verbs = ['send', 'retry', 'skip'] as const;
-  const expected = { active: ['retry', 'skip'], done: verbs, failed: ['send'] };
+  const expected = { active: ['retry', 'skip'], done: verbs, failed: [] };
   for (const [id, ignored] of Object.entries(expected)) {
     const ref = await create(id);
     await ref.send({ type: id });
@@ -63,7 +63,7 @@ test('instances: list without a machine prints a row of counts for each machine'
   const lines: string[] = [];
   const output = { colours: { dim: String }, report: () => {}, print: lines.push.bind(lines) };
   const counts = { total: 1_234, failed: 1, suspended: 2, retrying: 3, retryingPromise: 4 };
-  const machines = [{ machine: 'order\x1b', counts: { ...counts, states: {} } }];
+  const machines = [{ machine: 'order\x1b', counts: { ...counts, waiting: 0, states: {} } }];
   for (const found of [machines, []]) printMachines(output as never, found, new Map());
   t.match(lines, [
     /^machine +instances +failed +suspended .* step .* promise\norder\\u001b +1,234 +1 +2 +3 +4$/,

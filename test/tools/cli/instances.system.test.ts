@@ -188,7 +188,7 @@ test('instances: a message to a misspelled machine can be found and deleted', as
   const run = commandFor(['--data', dataDir]);
   await durable.get('order', '1').getSnapshot();
   const { stderr } = await conclave(['instances', 'list', 'order', '--data', dataDir]);
-  t.match(stderr, /'ordr' that no worker has created yet: 1/);
+  t.match(stderr, /'ordr' that have messages waiting: 1/);
   t.match(await run('list'), {
     machines: [
       { machine: 'order', total: 1, failed: 0, suspended: 0, retrying: 0, retryingPromise: 0 },

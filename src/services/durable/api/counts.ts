@@ -3,6 +3,7 @@ import type { AnyStateMachine, AnyStateNode } from 'xstate';
 import {
   BY_OWNER,
   COUNT,
+  COUNT_PLACEHOLDERS,
   CREATING,
   HANDED_OVER,
   isBacklog,
@@ -44,6 +45,8 @@ export interface InstanceCounts<Path extends string = string> {
    * count in `states` too.
    */
   readonly retryingPromise: number;
+  /** The missing instances that have messages waiting. They do not count in `total`. */
+  readonly waiting: number;
   /**
    * By the path of each state, such as `shipping` and `shipping.packed`. A state without instances
    * has the count 0.
@@ -52,7 +55,7 @@ export interface InstanceCounts<Path extends string = string> {
 }
 
 export async function readCounts(reader: ShardReader, machine: string): Promise<InstanceCounts> {
-  return sumCounts(await askAllShards(reader, COUNT, { machine }));
+  return (await readAllCounts(reader, machine)).counts;
 }
 
 /** Also counts the instances that have set an event aside, which `InstanceCounts` omits. */
@@ -60,9 +63,17 @@ export async function readAllCounts(
   reader: ShardReader,
   machine: string,
 ): Promise<{ readonly counts: InstanceCounts; readonly setAside: number }> {
-  const byState = await askAllShards(reader, COUNT, { machine });
+  const [byState, waiting] = await Promise.all([
+    askAllShards(reader, COUNT, { machine }),
+    readWaitingCount(reader, machine),
+  ]);
   const setAside = totalOf(byState.filter(({ state }) => isInState(state, SET_ASIDE)));
-  return { counts: sumCounts(byState), setAside };
+  return { counts: sumCounts(byState, waiting), setAside };
+}
+
+export async function readWaitingCount(reader: ShardReader, machine: string): Promise<number> {
+  const all = await askAllShards(reader, COUNT_PLACEHOLDERS, {});
+  return totalOf(all.filter((it) => it.machine === machine));
 }
 
 /** The instances of a machine whose promises wait in the store. */
@@ -81,11 +92,11 @@ export async function readOwner(reader: ShardReader, key: string): Promise<strin
   return found?.state;
 }
 
-function totalOf(items: ReplyOf<typeof COUNT>): number {
+function totalOf(items: readonly { readonly count: number }[]): number {
   return items.reduce((sum, { count }) => sum + count, 0);
 }
 
-export function sumCounts(byIndexedState: ReplyOf<typeof COUNT>): InstanceCounts {
+export function sumCounts(byIndexedState: ReplyOf<typeof COUNT>, waiting: number): InstanceCounts {
   const states = new Map<string, number>();
   const counts = { total: 0, failed: 0, suspended: 0 };
   let retryingPromise = 0;
@@ -100,7 +111,7 @@ export function sumCounts(byIndexedState: ReplyOf<typeof COUNT>): InstanceCounts
   }
   const retrying = states.get(RETRYING) ?? 0;
   for (const path of ['', RETRYING, SET_ASIDE]) states.delete(path);
-  return { ...counts, retrying, retryingPromise, states: Object.fromEntries(states) };
+  return { ...counts, retrying, retryingPromise, waiting, states: Object.fromEntries(states) };
 }
 
 /** The paths of the leaf states and of their ancestors. */

@@ -45,7 +45,10 @@ import { type InstanceTimes, readHistory } from './stored-instances.js';
 
 /** The options of `DurableRef.send`. */
 export interface SendOptions extends RequestOptions {
-  /** The instance ignores an event whose key is among the last 1,000 keys that it has received. */
+  /**
+   * The event applies once, however often it is sent with this key. The instance remembers its last
+   * 1,000 keys, and each key for at least an hour. Another event with the key rejects with `USAGE`.
+   */
   readonly idempotencyKey?: string;
   /** Rejects with `EVENT_IGNORED` if the event takes no transition. Its key then stays unused. */
   readonly strict?: boolean;
@@ -126,7 +129,8 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
 
   /**
    * Sends an event, and resolves with the resulting snapshot once a majority has stored it. Rejects
-   * with `STEP_FAILED` if the machine throws; the instance is then unchanged.
+   * with `STEP_FAILED` if the machine throws; the instance is then unchanged. A failed instance
+   * rejects with `INSTANCE_FAILED`.
    */
   send(
     event: EventFromLogic<Machine>,
@@ -157,7 +161,10 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     });
   }
 
-  /** Deletes the instance, cancels its timers and stops its jobs. No exit action runs. */
+  /**
+   * Deletes the instance, cancels its timers and stops its jobs. No exit action runs. If the
+   * instance is stuck or missing, this also drops the messages that wait for it.
+   */
   delete(options?: RequestOptions): Promise<void> {
     return call(this.#backend, this.#key, options, () => {
       checkCallOptions('delete', options, CALL_OPTIONS);

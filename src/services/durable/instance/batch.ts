@@ -5,7 +5,6 @@
  */
 
 import { isTruncated } from '../../../../actors/durable/messages.js';
-import type { View } from '../../../../actors/durable/protocol.js';
 import { NO_HEADER, type RecordHeader } from '../../../../machines/durable/header.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
 import { loadFailure, notFound, skipRefused } from '../instance-errors.js';
@@ -27,6 +26,7 @@ import {
   wouldSkipOutput,
 } from './failures.js';
 import { Lifecycle } from './lifecycle.js';
+import type { DetailedView } from './look-up.js';
 import { type BatchOptions, Steps } from './steps.js';
 
 const SEPARATE = new Set<Request['type']>(['delete', 'retry', 'skip', 'abandoned', 'upgrade']);
@@ -47,12 +47,14 @@ export class Batch {
   nextTimerMicros = Infinity;
   /** The batch has done nothing, because undelivered messages may precede a timer that is due. */
   needsFlush = false;
+  /** The empty record is that of a `delete()`, and not of a failed creation. */
+  isDelete = false;
   /** The other waiting steps need another batch. */
   #endsEarly = false;
   /** For a batch that locks the instance, the header that the lock has replaced. */
   #beforeLock = NO_HEADER;
   readonly #options: BatchOptions;
-  readonly #view: View;
+  readonly #view: DetailedView;
 
   /**
    * If the mode `detect` finds a plain action, the result is a batch that only locks the instance.
@@ -60,7 +62,7 @@ export class Batch {
    */
   static run(
     options: BatchOptions,
-    view: View,
+    view: DetailedView,
     cached: ActorTree | undefined,
     requests: readonly Request[],
     mode: Exclude<ActionMode, 'run'>,
@@ -130,6 +132,7 @@ export class Batch {
   #delete(): this {
     const exists = this.#view.record !== '';
     this.draft.tree = undefined;
+    this.isDelete = true;
     if (exists) this.record = '';
     this.results.push(exists ? undefined : notFound(this.#options.key, 'nothing was deleted'));
     return this;
@@ -292,14 +295,19 @@ export class Batch {
     let error: ConclaveError | undefined;
     draft.hasCaller = type === 'send' || type === 'create';
     if (tree === undefined) {
-      if (type === 'wake' || (type === 'signal' && !request.signal.create)) return undefined;
+      if (type === 'wake') return undefined;
+      if (type === 'signal' && !request.signal.create) {
+        // Only an event through a reference is meant for any instance with this id.
+        const { incarnation, to, event } = request.signal;
+        return incarnation === undefined && to === 0 ? draft.postpone(event) : undefined;
+      }
       const isStep = type === 'create' || type === 'send' || type === 'signal';
       error = blocker ?? (isStep ? steps.apply(request)?.error : notFound(this.#options.key));
     } else if (type === 'create') return undefined;
     else if (type === 'signal') error = steps.applyOrStore(tree, request.signal);
-    else if (type === 'send' && !steps.isDuplicate(request)) {
-      error = blocker ?? steps.apply(request)?.error;
-    } else if (type === 'check') error = blocker;
+    else if (type === 'send' && steps.isDuplicate(request)) error = steps.reuseOfKey(request);
+    else if (type === 'send') error = blocker ?? steps.apply(request)?.error;
+    else if (type === 'check') error = blocker;
     else if (type === 'recovery') recordProbation(steps, tree, request.phase);
     return error ?? draft.tree?.snapshot;
   }
@@ -329,7 +337,8 @@ export class Batch {
     const { draft, lifecycle, steps } = this;
     if (draft.needsLock) return this;
     const hasSteps = draft.snapshots.length > 0;
-    const isChanged = hasSteps || this.header !== lifecycle.stored || steps.consumed > 0;
+    const hasMessages = steps.consumed > 0 || draft.effects.length > 0;
+    const isChanged = hasSteps || hasMessages || this.header !== lifecycle.stored;
     if (!isChanged && !draft.recorder?.steps.length && draft.mode !== 'run') return this;
     const state = draft.save();
     const { recovery: crashCount, hold, pending } = this.header;

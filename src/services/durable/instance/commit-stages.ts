@@ -14,6 +14,7 @@ import type { ConclaveError } from '../../../runtime/support/errors.js';
 import { tokenOf } from '../record/header.js';
 import type { Batch } from './batch.js';
 import type { Proposal, Receipt } from './commit.js';
+import type { Lookup } from './look-up.js';
 import type { OutdatedRefusal } from './outdated-host.js';
 
 /** The longest pause between two checks of another host's lock. */
@@ -28,6 +29,7 @@ export interface Attempt {
   readonly isFresh: boolean;
   /** The conflicts in a row. After three, the shard reserves the instance for this host. */
   readonly conflicts: number;
+  readonly lookup?: Lookup;
 }
 
 /** A view from the shard, and the term of this host's lease when it sent the request. */
@@ -50,6 +52,8 @@ export type CommitStage =
   | { readonly name: 'awaitingUnlock'; readonly pauseMs: number }
   /** Fetches the messages that may precede a timer that is due. */
   | { readonly name: 'flushing'; readonly conflicts: number }
+  /** Reads the record, with the details of the calls' idempotency keys. */
+  | { readonly name: 'lookingUp'; readonly conflicts: number }
   /** Reads the record. That confirms the results of a batch that has nothing to commit. */
   | { readonly name: 'reading' }
   /** Leaves the work without a caller to the hosts of a newer deploy. */
@@ -87,6 +91,9 @@ export type CommitEvent =
   | { readonly type: 'timerDue' }
   /** The outcome of the calls depends on whether the cached view is current. */
   | { readonly type: 'readNeeded'; readonly batch?: Batch }
+  /** The outcome depends on data that a view omits; see `look-up.ts`. */
+  | { readonly type: 'lookupNeeded'; readonly keys: readonly string[] }
+  | { readonly type: 'lookedUp'; readonly lookup: Lookup }
   /** A newer deploy would take one of the steps differently. */
   | { readonly type: 'outdated'; readonly refusal: OutdatedRefusal }
   /** The batch has nothing to commit, and its view is current. */
@@ -119,6 +126,7 @@ export type CallEffect =
   | { readonly type: 'runActions'; readonly lock: Batch }
   | { readonly type: 'pollLock'; readonly afterMs: number; readonly isFresh: boolean }
   | { readonly type: 'flush' }
+  | { readonly type: 'lookUp'; readonly keys: readonly string[] }
   | { readonly type: 'read'; readonly batch: Batch | undefined }
   | { readonly type: 'handOver'; readonly refusal: OutdatedRefusal }
   | { readonly type: 'commit'; readonly proposal: Proposal; readonly onTimeout: 'fail' | 'resend' }
@@ -179,6 +187,10 @@ const STAGES: { readonly [Name in CommitStage['name']]: Handlers<StageOf<Name>> 
       { name: 'flushing', conflicts },
       [{ type: 'flush' }],
     ],
+    lookupNeeded: ({ attempt: { conflicts } }, { keys }) => [
+      { name: 'lookingUp', conflicts },
+      [{ type: 'lookUp', keys }],
+    ],
     readNeeded: (_, { batch }) => [{ name: 'reading' }, [{ type: 'read', batch }]],
     outdated: (_, { refusal }) => [{ name: 'handingOver' }, [{ type: 'handOver', refusal }]],
     unchanged: answer,
@@ -195,6 +207,10 @@ const STAGES: { readonly [Name in CommitStage['name']]: Handlers<StageOf<Name>> 
     failed: fail,
   },
   flushing: { viewRead: ({ conflicts }) => step({ isFresh: true, conflicts }), failed: fail },
+  lookingUp: {
+    lookedUp: ({ conflicts }, { lookup }) => step({ isFresh: true, conflicts, lookup }),
+    failed: fail,
+  },
   reading: { unchanged: answer, viewRead: () => step(FRESH), failed: fail },
   handingOver: { done: () => dispatch(), viewRead: () => step(FRESH), failed: fail },
   committing: { committed: complete, conflict: stepAgain, refused: refuse, failed: fail },

@@ -11,19 +11,8 @@
  * before it, and timers and messages wake the instance.
  */
 
-import type { View } from '../../../../actors/durable/protocol.js';
+import { marked, type View } from '../../../../actors/durable/protocol.js';
 import type { Request } from './calls.js';
-
-/** A marked key shares the list of used keys, and its limit. */
-const MARK = '\0interrupted ';
-
-export function marked(key: string): string {
-  return MARK + key;
-}
-
-export function isMarkedKey(key: string): boolean {
-  return key.startsWith(MARK);
-}
 
 export function wasInterrupted(request: Request, { idempotencyKeys }: View): boolean {
   const key = 'idempotencyKey' in request ? request.idempotencyKey : undefined;

@@ -119,6 +119,8 @@ export class LocalState {
     const { version, nowMicros, isOwner } = reply;
     const { tree, effects, snapshots } = batch.draft;
     const { inbox, idempotencyKeys } = this.view;
+    // The shard returns the messages that have waited for the creation.
+    const returned = record === '' ? NONE : reply.views[0]?.inbox;
     if (batch.steps.consumed > 0 && isTruncated(inbox)) this.settledMicros = 0;
     this.view = {
       key: this.options.key,
@@ -129,12 +131,11 @@ export class LocalState {
       isOwner,
       idempotencyKeys:
         record === '' ? NONE : withKeys(idempotencyKeys, batch.steps.idempotencyKeys),
-      inbox: record === '' || ignoresMessages(commit) ? NONE : inbox.slice(batch.steps.consumed),
+      inbox: returned ?? (ignoresMessages(commit) ? NONE : inbox.slice(batch.steps.consumed)),
     };
-    // A creation that fails or is skipped may have received messages.
-    if (
-      reply.views.some((it) => it.inbox.length > batch.steps.consumed && stateOf(it.record) === '')
-    ) {
+    // At cluster version 6, a creation that fails or is skipped drops its messages.
+    const removed = record === '' ? reply.views[0] : undefined;
+    if (removed && removed.inbox.length > batch.steps.consumed && stateOf(removed.record) === '') {
       this.host.ports.onError(messageDropped(this.options.key));
     }
     this.tree = tree;

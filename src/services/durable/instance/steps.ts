@@ -1,6 +1,7 @@
 /** Applies single steps to a draft: a timer, a message, a call, or a signal from an actor. */
 
 import { createsRecipient, sentMicrosOf } from '../../../../actors/durable/messages.js';
+import { ANY_EVENT, isMarkedKey } from '../../../../actors/durable/protocol.js';
 import type { PendingCall, PendingStep } from '../../../../machines/durable/header.js';
 import type { FailurePolicy } from '../../../../machines/durable/instance.js';
 import { limit } from '../../../../machines/limits.js';
@@ -14,11 +15,13 @@ import {
   eventSetAside,
   eventWithoutHandler,
   type HandlerChange,
-  messageDropped,
+  keyReused,
   notFound,
+  sendRefused,
   unhandledFailure,
 } from '../instance-errors.js';
 import { isOutdated } from '../link/own-deploys.js';
+import { eventDigestOf } from '../record/event-digest.js';
 import { ActorTree } from '../xstate/actor-tree.js';
 import type { StoredMessage } from '../xstate/isolated-system.js';
 import { isRejection, rejectionOf } from '../xstate/jobs.js';
@@ -34,7 +37,7 @@ import { saveTree } from '../xstate/record.js';
 import { deadlineOf, setAside } from '../xstate/timers.js';
 import { BATCH_BYTES } from './calls.js';
 import type { Draft, DraftOptions, StepFailure } from './draft.js';
-import { isMarkedKey, wasInterrupted } from './interrupted.js';
+import { wasInterrupted } from './interrupted.js';
 import type { Lifecycle } from './lifecycle.js';
 import {
   CREATION,
@@ -67,6 +70,8 @@ export class Steps {
   readonly lifecycle: Lifecycle;
   /** The keys that the commit adds to the instance. */
   readonly idempotencyKeys: string[] = [];
+  /** The digest of each of those keys' events. */
+  readonly eventDigests: number[] = [];
   /** The number of messages taken from the inbox. */
   consumed = 0;
   /** Whether the machine has received an event from a caller or an actor. */
@@ -89,10 +94,27 @@ export class Steps {
     return [...this.draft.view.idempotencyKeys, ...this.idempotencyKeys].some(isMarkedKey);
   }
 
+  addKey(key: string, eventDigest: number): void {
+    this.idempotencyKeys.push(key);
+    this.eventDigests.push(eventDigest);
+  }
+
   /** The steps that must precede any new event. */
   waiting(header = this.lifecycle.header): PendingStep[] {
     const { inbox, nowMicros } = this.draft.view;
-    return waitingStepsOf(this.draft.load(), header, inbox.slice(this.consumed), nowMicros);
+    const messages = this.#takesMessages ? inbox.slice(this.consumed) : [];
+    return waitingStepsOf(this.draft.load(), header, messages, nowMicros);
+  }
+
+  /** The messages to a missing instance wait until a call or a message creates it. */
+  get #takesMessages(): boolean {
+    return this.draft.load() !== undefined || this.#creator !== undefined;
+  }
+
+  /** The first message that can create the instance. It may follow messages that cannot. */
+  get #creator(): string | undefined {
+    const { inbox, found } = this.draft.view;
+    return inbox.find(createsRecipient) ?? (found?.creator || undefined);
   }
 
   describe(step: PendingStep | undefined): string {
@@ -103,7 +125,10 @@ export class Steps {
   take(step: PendingStep): StepFailure | undefined {
     const { draft } = this;
     if (step.type === 'message') {
-      const failure = this.#receive(step, draft.view.inbox[this.consumed] as string);
+      const body = draft.view.inbox[this.consumed];
+      // A stored step may refer to a message that must wait for the creation.
+      if (body === undefined || !this.#takesMessages) return undefined;
+      const failure = this.#receive(step, body);
       if (failure === undefined && this.leftMessage === undefined) this.consumed++;
       return failure;
     }
@@ -131,21 +156,23 @@ export class Steps {
     const { tree } = draft;
     if (tree === undefined) return { error: notFound(key), ranActions: false };
     if (request.type === 'signal') return this.#signal(request.signal);
-    if (this.isDuplicate(request)) return undefined;
+    if (this.isDuplicate(request)) {
+      const error = this.reuseOfKey(request);
+      return error && { error, ranActions: false };
+    }
     const { event, idempotencyKey, isStrict } = request;
     const what = `the event '${event.type}'`;
-    // A finished instance ignores the event. Its key stays unused, for a resend after `retry()`.
+    // The event's key stays unused, for a resend after `retry()`.
     if (tree.isFinished) {
       const { snapshot } = tree;
       if (isStrict) return { error: eventIgnored(key, what, snapshot), ranActions: false };
-      // The send resolves, so its caller may not notice that the event is lost.
-      if (snapshot.status === 'error')
-        this.lifecycle.errors.push(eventIgnored(key, what, snapshot));
-      return undefined;
+      if (snapshot.status !== 'error') return undefined;
+      return { error: sendRefused(key, what, snapshot), ranActions: false };
     }
     this.hasEvents = true;
+    const digest = idempotencyKey === undefined ? ANY_EVENT : this.#digestOf(event);
     const failure = draft.step(what, (it) => it.send(event), { isStrict });
-    if (!failure && idempotencyKey !== undefined) this.idempotencyKeys.push(idempotencyKey);
+    if (!failure && idempotencyKey !== undefined) this.addKey(idempotencyKey, digest);
     return failure;
   }
 
@@ -181,6 +208,20 @@ export class Steps {
     const key = request.type === 'send' ? request.idempotencyKey : undefined;
     if (key === undefined) return false;
     return this.draft.view.idempotencyKeys.includes(key) || this.idempotencyKeys.includes(key);
+  }
+
+  /** The refusal of a duplicate whose key was used for another event. */
+  reuseOfKey(request: StepRequest & { type: 'send' }): ConclaveError | undefined {
+    const { event, idempotencyKey = '' } = request;
+    const stored = this.draft.view.found?.usedKeys.find(({ key }) => key === idempotencyKey);
+    const added = this.eventDigests[this.idempotencyKeys.indexOf(idempotencyKey)];
+    const digests = [added ?? stored?.eventDigest ?? ANY_EVENT, this.#digestOf(event)];
+    const matches = digests.includes(ANY_EVENT) || digests[0] === digests[1];
+    return matches ? undefined : keyReused(this.options.key, idempotencyKey, event.type);
+  }
+
+  #digestOf(event: unknown): number {
+    return eventDigestOf(event, this.options.definition.constants);
   }
 
   /** The step's event, if the machine must not ignore it; see `kept-events.ts`. */
@@ -232,9 +273,7 @@ export class Steps {
 
   #receive(step: PendingStep, body: string): StepFailure | undefined {
     if (this.draft.load() === undefined) {
-      if (!createsRecipient(body))
-        return void this.lifecycle.errors.push(messageDropped(this.options.key));
-      const failure = this.#create((it) => it.startFor(body));
+      const failure = this.#create((it) => it.startFor(this.#creator as string));
       if (failure !== undefined) return failure;
     }
     if (this.draft.needsLock || this.draft.tree?.isFinished) return undefined;

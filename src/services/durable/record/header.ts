@@ -8,6 +8,7 @@ import {
   CREATING,
   HEADER,
   HEADERS,
+  headerLengthOf,
   PLACEHOLDER,
   type View,
 } from '../../../../actors/durable/protocol.js';
@@ -25,9 +26,8 @@ import { decode, encode } from './values.js';
 /** A record keeps this many characters of an error's message. */
 export const ERROR_CHARS_MAX = 2_000;
 
-const LENGTH_AT = HEADERS.open.length;
-const LENGTH_DIGITS = 8;
-const FIELDS_AT = LENGTH_AT + LENGTH_DIGITS;
+const FIELDS_AT = PLACEHOLDER.length;
+const LENGTH_DIGITS = FIELDS_AT - HEADERS.open.length;
 
 export function recordOf(header: RecordHeader, state: string): string {
   const { pending, hold, recovery, loading, beforeFailure } = header;
@@ -63,10 +63,6 @@ export function headerOf(record: string): RecordHeader {
 /** The saved actor tree. It is empty if the instance does not exist, or is being created. */
 export function stateOf(record: string): string {
   return record.startsWith(HEADER) ? record.slice(headerLengthOf(record)) : record;
-}
-
-function headerLengthOf(record: string): number {
-  return FIELDS_AT + Number.parseInt(record.slice(LENGTH_AT, FIELDS_AT), 16);
 }
 
 /** The token of the host that may commit the result of the pending steps. */

@@ -8,6 +8,15 @@ import { encodeInPool } from '../../../../actors/codec/positional.js';
 import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
 import { ADDRESS, type Address, addressOf } from './address.js';
 import { type Class, type Constants, isPlain } from './constants.js';
+import {
+  builtInOf,
+  copyOfError,
+  ERRORS,
+  isError,
+  listedNameOf,
+  needsCopyOfError,
+  storedErrors,
+} from './errors.js';
 
 /** The field that marks a replaced value. It holds an address, or the type of the replacement. */
 const MARK = 'conclave$ref';
@@ -18,11 +27,6 @@ const TEXTUAL = new Map<unknown, new (text: string) => object>([
   ['URL', URL],
   ['URLSearchParams', URLSearchParams],
 ]);
-/** The built-in error classes. `Error` is last, because the others extend it. */
-const ERRORS: readonly Class[] = [
-  ...[AggregateError, DOMException, EvalError, RangeError, ReferenceError, SyntaxError],
-  ...[TypeError, URIError, Error],
-];
 /** After this many different warnings, the earlier ones may be repeated. */
 const WARNINGS_MAX = 1_000;
 const warned = new Set<string>();
@@ -40,6 +44,10 @@ export interface FlattenOptions {
   readonly constants: Constants;
   /** Returns the data of a machine's snapshot. */
   dataOf(snapshot: never): unknown;
+  /** Each copy of an error keeps about this many bytes; default: no limit. */
+  readonly errorBytesMax?: number | undefined;
+  /** Called for each error that is stored as a copy; see `errors.ts`. */
+  readonly onCopiedError?: (() => void) | undefined;
 }
 
 /** Returns the address to store, which may be shortened. */
@@ -69,6 +77,14 @@ export function rebind<T>(value: T, resolve: (address: Address) => unknown): T {
     const address = addressOf(it);
     return address === undefined ? it : resolve(address);
   }) as T;
+}
+
+/**
+ * Copies plain data like `copyOf`, and replaces each getter by its value. The machine has no
+ * control over the getters in a library's result, so those must not fail its step.
+ */
+export function withGetterValues<T>(value: T, constants: Constants): T {
+  return new GetterCopier(constants).copy(value) as T;
 }
 
 /**
@@ -210,6 +226,33 @@ class ReplacingCopier extends Copier {
   }
 }
 
+/** Copies a class instance only if a restore would copy its fields, and those have a getter. */
+class GetterCopier extends Copier {
+  readonly #constants: Constants;
+  #getters = 0;
+
+  constructor(constants: Constants) {
+    super();
+    this.#constants = constants;
+  }
+
+  override copyFields(value: Fields): Fields {
+    if (accessorOf(value) !== undefined) this.#getters++;
+    return super.copyFields(value);
+  }
+
+  protected replace(value: unknown): unknown {
+    if (typeof value !== 'object' || value === null || ADDRESS in value) return value;
+    if (isPlain(value) || isError(value) || this.#constants.nameOf(value)) return value;
+    const prototypes = prototypesOf(value);
+    const isListed = this.#constants.nameOf(value.constructor) !== undefined;
+    if (isListed ? prototypes.some(hidesState) : prototypes.some(hasMembers)) return value;
+    const before = this.#getters;
+    const copy = Object.setPrototypeOf(this.copyFields(value as Fields), prototypes[0] as object);
+    return this.begin(value, this.#getters > before ? copy : value);
+  }
+}
+
 class Flattener extends Copier {
   readonly #options: FlattenOptions;
   readonly #shorten: Shorten;
@@ -226,12 +269,20 @@ class Flattener extends Copier {
   }
 
   override copyFields(value: Fields, place = ''): Fields {
-    if (this.#objects++ < ALWAYS_CHECKED) checkFields(value, place);
-    else if (!checked.has(value)) {
-      checked.add(value);
-      checkFields(value, place);
-    }
+    if (this.#objects++ < ALWAYS_CHECKED) this.#checkFields(value, place);
+    else if (!checked.has(value) && this.#checkFields(value, place)) checked.add(value);
     return super.copyFields(value);
+  }
+
+  /** Refuses a getter, and warns of the other losses. Returns false for a getter in an error. */
+  #checkFields(value: object, place: string): boolean {
+    const accessor = warnOfLostFields(value, place);
+    if (accessor === undefined) return true;
+    const problem = `the getter '${accessor}'${place === '' ? '' : ` at '${place}'`}`;
+    const advice = "store its value, or move the getter to a class in the option 'constants'";
+    if (this.#error === undefined) throw new TypeError(`${problem} cannot be stored; ${advice}`);
+    warnOfLoss(place, `the getter '${accessor}', and has only its last value`);
+    return false;
   }
 
   protected override checkBuiltIn(value: object, place: string): void {
@@ -256,10 +307,7 @@ class Flattener extends Copier {
     if (Buffer.isBuffer(value)) return this.#mark(value, 'Buffer', new Uint8Array(value));
     const kind = kindOf(value);
     if (TEXTUAL.has(kind) && isNative(value)) return this.#mark(value, kind, String(value));
-    if (kind === 'Error' || value instanceof Error) {
-      if (hasPrivateFields(value)) warnOfLoss(place, 'its private fields');
-      return this.#flattenError(value as Error);
-    }
+    if (isError(value)) return this.#flattenError(value, place);
     return this.#flattenInstance(value, place);
   }
 
@@ -281,14 +329,14 @@ class Flattener extends Copier {
     const prototypes = prototypesOf(value);
     const isOpaque = prototypes.some(hidesState);
     if (name !== undefined && !isOpaque) {
-      checkFields(value, place);
+      this.#checkFields(value, place);
       const outer = this.#owner;
       this.#owner ??= `the ${className} at '${place}'`;
       const marked = this.#mark(value, 'instance', { ...value }, name);
       this.#owner = outer;
       return marked;
     }
-    if (name === undefined && prototypes.every((it) => Reflect.ownKeys(it).length === 1)) {
+    if (name === undefined && !prototypes.some(hasMembers)) {
       warnOnce(`a restored ${className} is a plain object; to keep its class, list ${listed}`);
       return this.copyFields(value as Fields, place);
     }
@@ -299,22 +347,20 @@ class Flattener extends Copier {
     return this.#refuse(`an instance of ${className}`, place, `${advice}, or ${shared}`);
   }
 
-  #flattenError(error: Error): Fields {
-    const builtIn = ERRORS.find((it) => Object.prototype.isPrototypeOf.call(it.prototype, error));
-    const isBuiltIn = ERRORS.some((it) => it.name === error.constructor.name);
-    const name = isBuiltIn ? undefined : this.#options.constants.nameOf(error.constructor);
-    if (!isBuiltIn && name === undefined) {
-      const className = error.constructor.name;
-      const advice = `to keep its class, list { ${className} } in the option 'constants'`;
-      warnOnce(`a restored ${className} is a plain error with the same fields; ${advice}`);
-    }
+  #flattenError(given: Error, place: string): Fields {
+    const { constants, errorBytesMax, onCopiedError } = this.#options;
+    const isCopied = needsCopyOfError(given, constants);
+    if (isCopied) onCopiedError?.();
+    const error = isCopied ? copyOfError(given, constants, errorBytesMax) : given;
+    const name = listedNameOf(error, constants);
+    if (name !== undefined && hasPrivateFields(error)) warnOfLoss(place, 'its private fields');
     const hidden: Fields = { name: error.name, message: error.message };
     for (const key of Object.getOwnPropertyNames(error)) hidden[key] = error[key as keyof Error];
     for (const key of Object.keys(error)) delete hidden[key];
     const outer = this.#error;
     this.#error = error;
     try {
-      return this.#mark(error, 'error', [builtIn?.name, hidden, { ...error }], name);
+      return this.#mark(given, 'error', [builtInOf(error)?.name, hidden, { ...error }], name);
     } finally {
       this.#error = outer;
     }
@@ -337,17 +383,28 @@ function warnOfLoss(place: string, loss: string): void {
   warnOnce(`after a restore, ${what} lacks ${loss}; keep data in ordinary fields`);
 }
 
-/** Warns of the parts of an object that a copy of its fields lacks. */
-function checkFields(value: object, place: string): void {
+/** Warns of the parts that a copy of an object's fields lacks, but returns an accessor's name. */
+function warnOfLostFields(value: object, place: string): string | undefined {
   if (Object.getPrototypeOf(value) === null) warnOfLoss(place, 'its null prototype');
   for (const name of Object.getOwnPropertyNames(value)) {
     const field = Object.getOwnPropertyDescriptor(value, name) as PropertyDescriptor;
+    if (field.get || field.set) return name;
     if (!field.enumerable) warnOfLoss(place, `the property '${name}'`);
-    else if (field.get || field.set)
-      warnOfLoss(place, `the accessor '${name}', and has only its last value`);
   }
   const [symbol] = Object.getOwnPropertySymbols(value);
   if (symbol !== undefined) warnOfLoss(place, `the property '${String(symbol)}'`);
+  return undefined;
+}
+
+function accessorOf(value: object): string | undefined {
+  return Object.getOwnPropertyNames(value).find((name) => {
+    return !('value' in (Object.getOwnPropertyDescriptor(value, name) as PropertyDescriptor));
+  });
+}
+
+/** Whether a prototype has more than its `constructor`. */
+function hasMembers(prototype: object): boolean {
+  return Reflect.ownKeys(prototype).length !== 1;
 }
 
 function hasPrivateFields(error: object): boolean {
@@ -388,6 +445,7 @@ function revived(stored: Fields, options: ReviveOptions, copier: Copier): unknow
     case 'error': {
       const [builtIn, hidden, fields] = data as [string | undefined, Fields, Fields];
       const error = copier.begin(stored, emptyError(builtIn, hidden));
+      storedErrors.add(error);
       if (prototype !== undefined) Object.setPrototypeOf(error, prototype);
       return define(define(error, copier.copy(hidden), false), copier.copy(fields), true);
     }

@@ -13,6 +13,7 @@ import { decode, encode, rebind } from '../record/values.js';
 import type { Actor, Snapshot, System } from './adapter.js';
 import { DEFERRED, START_CHILD, startChild } from './deferred.js';
 import { retimeDelays } from './delays.js';
+import { remoteHandlersOf } from './handlers.js';
 import { IsolatedSystem, type StoredMessage } from './isolated-system.js';
 import { attemptOf, backOff, endBackoff, JOB_UPDATE, PlaceholderJob, RETRY } from './jobs.js';
 import type { StoredEvent } from './kept-events.js';
@@ -72,6 +73,14 @@ export class ActorTree extends IsolatedSystem {
 
   decodeMessage(body: string): StoredMessage {
     return this.#decode(payloadOf(body)) as StoredMessage;
+  }
+
+  /** The body of a message to this instance's own machine. Throws if it cannot be stored. */
+  encodeMessage(event: AnyEventObject): string {
+    const { definition, key } = this.options;
+    const handlers = remoteHandlersOf(definition, { key, actor: 0 }, event.type);
+    const message: StoredMessage = [0, event, undefined, undefined, undefined, handlers];
+    return encode(this.flattener()(message));
   }
 
   /** The event of a message from an inbox, and the actor that would receive it. */

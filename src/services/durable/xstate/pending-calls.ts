@@ -61,6 +61,18 @@ export function decodeCall(tree: ActorTree, { encoded }: PendingCall): StepReque
   }
 }
 
+/** The idempotency key of a stored call. The answer needs none of the user's code. */
+export function storedKeyOf(step: PendingStep): string | undefined {
+  if (step.type !== 'call' || step.job !== undefined) return undefined;
+  try {
+    const caller = step.encoded === '' ? step.caller : (decode(step.encoded) as typeof step.caller);
+    return typeof caller?.idempotencyKey === 'string' ? caller.idempotencyKey : undefined;
+  } catch {
+    // The step reports a call that cannot be decoded.
+    return undefined;
+  }
+}
+
 /** Whether the step applies the output of a job. The answer needs none of the user's code. */
 export function isSuccessfulResult(step: PendingStep | undefined): boolean {
   if (step?.type !== 'call' || step.job === undefined) return false;

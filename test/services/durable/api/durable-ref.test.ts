@@ -405,6 +405,7 @@ test('a failed instance is counted as failed, and cannot skip its failure', asyn
     suspended: 0,
     retrying: 0,
     retryingPromise: 0,
+    waiting: 0,
     states: {},
   });
   await t.rejects(ref.skip(), { code: 'FINISHED', message: /call retry/ });

@@ -100,8 +100,11 @@ test('a store with an instance of each status', async (t) => {
     await t.rejects(durable.close({ other: 1 }), unknown);
   });
 
-  await durable[Symbol.asyncDispose]();
-  t.same(jobs.log, ['run', 'shutdown']);
+  const closed = durable[Symbol.asyncDispose]();
+  await durable.count('m');
+  t.same(jobs.log, ['run'], 'a close waits for the promise that is running');
+  jobs.resolve('sent');
+  await closed;
 });
 
 test('a store without onError warns once of each error', async (t) => {

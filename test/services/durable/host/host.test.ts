@@ -191,10 +191,10 @@ test('promises: a rejection that no state handles is stored as the error', async
   await cluster.advance();
   const ref = cluster.start(machine).get('1');
   t.match(await ref.getSnapshot(), { status: 'error', error: { message: 'boom' } });
-  await ref.send({ type: 'late' });
-  await cluster.advance(60_000);
   const failure = { code: 'INSTANCE_FAILED', cause: { message: 'boom' } };
-  t.match(cluster.errors, [failure, { code: 'EVENT_IGNORED' }], 'each is reported once');
+  await t.rejects(ref.send({ type: 'late' }), failure);
+  await cluster.advance(60_000);
+  t.match(cluster.errors, { 0: failure, length: 1 }, 'the failure is reported once');
 });
 
 test('create: an instance whose context throws is not created', async (t) => {
@@ -256,7 +256,7 @@ test('messages: references travel in inputs and events, so an instance can reply
   for (const ref of [a, b]) t.equal((await ref.getSnapshot()).context.answers, 1);
 });
 
-test('messages: one to a missing instance is reported, and blocks no other', async (t) => {
+test('messages: one to a missing instance waits, and blocks no other', async (t) => {
   const cluster = new TestCluster();
   const process = cluster.start(account, { machines: { account } });
   const [a, b] = await Promise.all(
@@ -264,7 +264,8 @@ test('messages: one to a missing instance is reported, and blocks no other', asy
   );
   for (const to of ['missing', 'b']) await a?.send({ type: 'transfer', to, cents: 1 });
   await b?.waitFor(({ context }) => context.cents === 101);
-  t.match(cluster.errors, [{ code: 'NOT_FOUND', message: /account\/missing/ }]);
+  const late = await process.create('missing', undefined, 'account');
+  t.same([(await late.getSnapshot()).context.cents, cluster.errors], [101, []]);
 });
 
 test('expiry: only finished instances are deleted, after their time', async (t) => {

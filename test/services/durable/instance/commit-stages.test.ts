@@ -37,6 +37,8 @@ const VARIANTS: Record<CommitEvent['type'], Record<string, object>> = {
   lockFound: { 'lock found': {} },
   timerDue: { 'timer due': {} },
   readNeeded: { 'read needed': {} },
+  lookupNeeded: { 'lookup needed': {} },
+  lookedUp: { 'looked up': {} },
   outdated: { 'host outdated': {} },
   unchanged: { unchanged: {} },
   stepped: { stepped: {} },

@@ -410,6 +410,7 @@ test('counts and metrics tell failed, suspended and retrying instances apart', a
     suspended: 2,
     retrying: 3,
     retryingPromise: 0,
+    waiting: 0,
     states: { idle: 3 },
   };
   for (const isIndexStale of [false, true]) t.strictSame(await process.count(isIndexStale), counts);
@@ -428,6 +429,7 @@ test('counts and metrics tell failed, suspended and retrying instances apart', a
     'durable_retrying_instances 3',
     'durable_retrying_promise_instances 0',
     'durable_set_aside_instances 0',
+    'durable_waiting_instances 0',
     'durable_overdue_seconds 0',
     'durable_queued_instances 0',
     'durable_queued_seconds 0',

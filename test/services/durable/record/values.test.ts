@@ -38,12 +38,18 @@ class Secret {
   }
 }
 class Declined extends RangeError {}
+class Coded extends Error {
+  #code = 1;
+  get code() {
+    return this.#code;
+  }
+}
 class Stack extends Array {}
 class Registry extends Map {}
 
 const api = { calls: [fail], token: Symbol('token'), pool: new WeakMap(), self: {} };
 api.self = api;
-const constants = new Constants().add('all', { Money, Secret, Declined, Registry, api });
+const constants = new Constants().add('all', { Money, Secret, Declined, Coded, Registry, api });
 const flat = (value: unknown) => flattener({ constants, dataOf: fail }, (it) => it)(value);
 const restored = (value: unknown, known = constants): Untyped =>
   reviver({ constants: known, resolve: fail, snapshot: fail })(decode(encode(flat(value))));
@@ -80,7 +86,7 @@ test('a restored value is equal to the original, and stays shared', async (t) =>
 });
 
 test('a restored error has its class, stack and cause', async (t) => {
-  const cause = new Money();
+  const cause = { status: 503 };
   const types = [Error, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
   const errors = [
     ...types.map((type) => new type('no', { cause })),
@@ -97,6 +103,12 @@ test('a restored error has its class, stack and cause', async (t) => {
     Object.keys(it),
   ];
   for (const error of errors) t.strictSame(factsOf(restored(error)), factsOf(error), error.name);
+});
+
+test('an error that was stored whole stays whole', async (t) => {
+  const stored = flat(Object.assign(new Declined('no'), { reply: { code: 1 } })) as object;
+  const revive = reviver({ constants, resolve: fail, snapshot: fail });
+  t.same(restored(revive({ ...stored, name: undefined })).reply, { code: 1 });
 });
 
 test('a value that would not work after a restore is refused', async (t) => {
@@ -350,12 +362,6 @@ test('dates and class instances pass through displays, comparisons and events', 
 
 test('each loss causes one warning, and an exact value causes none', async (t) => {
   const warnings = t.capture(process, 'emitWarning');
-  class Coded extends Error {
-    #code = 1;
-    get code() {
-      return this.#code;
-    }
-  }
   const hiding = (it: object) => Object.defineProperty(it, 'id', { value: 1 });
   const values = {
     first: hiding({}),
@@ -365,12 +371,12 @@ test('each loss causes one warning, and an exact value causes none', async (t) =
     price: hiding(new Money()),
     point: new (class Point {})(),
     coded: new Coded(),
-    error: Object.assign(new Error(), { retry: () => {} }),
+    error: Object.assign(new Declined(), { retry: () => {} }),
   };
   flat(values);
   flat(values);
   t.same(
     warnings.args().map(([it]) => /(?:at '|a restored )(\w+)/.exec(String(it))?.[1]),
-    ['first', 'late', 'price', 'Point', 'coded', 'Coded', 'retry'],
+    ['first', 'late', 'price', 'Point', 'coded', 'retry'],
   );
 });

@@ -5,6 +5,7 @@
 
 import { clientAddress } from '../../../../../actors/client-address.js';
 import { DurableMachine } from '../../../../../actors/durable/durable-machine.js';
+import { withEnvelope } from '../../../../../actors/durable/messages.js';
 import * as protocol from '../../../../../actors/durable/protocol.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../../../actors/rsm/state-machine.js';
@@ -23,6 +24,7 @@ const LIMITS = [protocol.PULLS_JOBS, ...['caption', 'encode'].map((it) => protoc
 const MACHINES = [MACHINE, protocol.HANDED_OVER + MACHINE, ...LIMITS];
 const KEYS = ['a', 'b', 'c', 'd'].map((id) => protocol.keyOf(MACHINE, id));
 const HOSTS = ['p1 x', 'p2 y', `${clientAddress('caller', 'p3')} z`];
+const IDEMPOTENCY_KEYS = 12;
 const RECORD_HEADERS = ['', '', HEADERS.open, HEADERS.open, ...Object.values(HEADERS)];
 
 /** The fields that most requests share. */
@@ -45,10 +47,11 @@ export class DurableShardWorkload {
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #checker: RestoreChecker;
-  /** The numbers of commands after which the hosts use cluster versions 3, 4 and 5. */
+  /** The numbers of commands after which the hosts use cluster versions 3, 4, 5 and 7. */
   readonly #version3From: number;
   readonly #version4From: number;
   readonly #version5From: number;
+  readonly #version7From: number;
   #count = 0;
   #delivered = 0;
 
@@ -58,6 +61,7 @@ export class DurableShardWorkload {
     this.#version3From = this.#random.below(COMMANDS / 4);
     this.#version4From = this.#version3From + this.#random.below(COMMANDS / 2);
     this.#version5From = this.#version4From + this.#random.below(COMMANDS / 4);
+    this.#version7From = this.#version5From + this.#random.below(COMMANDS / 4);
     this.#checker = new RestoreChecker(sim, 'a durable shard', {
       machine: (notify) => new DurableMachine(0, notify),
       sessions: () => new Sessions(0),
@@ -83,6 +87,7 @@ export class DurableShardWorkload {
 
   #command(caller: Caller): Uint8Array {
     const random = this.#random;
+    if (this.#count === this.#version7From) return Uint8Array.of(protocol.UPGRADE_CODE);
     const isTracked = this.#count >= this.#version3From;
     const isOrdered = this.#count >= this.#version4From;
     const query = { ...caller, revision: 0, deploys: [] };
@@ -131,6 +136,12 @@ export class DurableShardWorkload {
     const { version, record, inbox } = this.#ask(protocol.READ, caller);
     const header = this.#count >= this.#version3From ? random.pick(RECORD_HEADERS) : '';
     const steps = this.#some(() => Uint8Array.of(random.below(256)));
+    const idempotencyKeys = this.#some(() => `key ${random.below(IDEMPOTENCY_KEYS)}`);
+    const extension = {
+      isDelete: random.bernoulli(1, 2),
+      eventDigests: idempotencyKeys.map(() => random.below(4)),
+      uncheckedKeys: idempotencyKeys.slice(random.below(3)),
+    };
     return {
       ...protocol.PLAIN_COMMIT,
       ...caller,
@@ -141,7 +152,8 @@ export class DurableShardWorkload {
       jobs: random.pick(['none', 'kept', 'new'] as const),
       timerInMicros: random.pick([Infinity, this.#delay()]),
       isFinished: random.bernoulli(1, 10),
-      idempotencyKeys: this.#some(() => `key ${random.below(1000)}`),
+      idempotencyKeys,
+      extension,
       consumed: random.uniform(0, inbox.length),
       messages: this.#some(() => this.#message(random.below(SHARDS))),
       events: this.#some(() => `event ${this.#count}`),
@@ -191,6 +203,8 @@ export class DurableShardWorkload {
     const queries = [
       () => encodeRequest(protocol.READ, request),
       () => encodeRequest(protocol.TRACKED_POLL, request),
+      () => encodeRequest(protocol.COUNT_PLACEHOLDERS, request),
+      () => this.#lookUp(caller),
       () => encodeRequest(protocol.HISTORY, request),
       () => encodeRequest(protocol.LIST, { ...request, states: [], cursor: 0 }),
       () => encodeRequest(protocol.PEEK, { destination, next: 0 }),
@@ -201,6 +215,12 @@ export class DurableShardWorkload {
     return this.#random.pick(queries)();
   }
 
+  #lookUp(caller: Caller): Uint8Array {
+    const { revision } = this.#ask(protocol.READ_DEPLOYS, { ...caller, revision: 0, deploys: [] });
+    const extension = Array.from({ length: IDEMPOTENCY_KEYS }, (_, at) => `key ${at}`);
+    return encodeRequest(protocol.LOOK_UP, { ...caller, extension }, revision);
+  }
+
   #ask<Request, Reply>(operation: protocol.Operation<Request, Reply>, request: Request): Reply {
     return decodeReply(
       operation,
@@ -209,7 +229,9 @@ export class DurableShardWorkload {
   }
 
   #message(shard: number): protocol.Message {
-    return { shard, key: this.#random.pick(KEYS), body: `message ${this.#count}` };
+    const payload = `message ${this.#count}`;
+    const body = this.#random.bernoulli(1, 6) ? withEnvelope(payload, 1, true) : payload;
+    return { shard, key: this.#random.pick(KEYS), body };
   }
 
   #delay(): number {

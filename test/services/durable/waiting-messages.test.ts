@@ -1,0 +1,185 @@
+/** A message to a missing instance waits until that instance exists, or an operator drops it. */
+import { test } from 'tap';
+import { DELIVER, OVERDUE, READ, TRACKED_POLL } from '../../../actors/durable/protocol.js';
+import { instanceRef } from '../../../src/entry/durable.js';
+import {
+  deploy,
+  errorCodes,
+  fail,
+  Jobs,
+  LEASE_MS,
+  note,
+  notesOf,
+  storedView,
+  type Untyped,
+  untyped,
+} from './fixtures.js';
+import { TestCluster } from './test-cluster.js';
+
+const { assign, createMachine, sendTo } = untyped;
+const NOTED = Object.fromEntries(
+  [...'abcd', 'ignored', 'poison'].map((type) => [type, { actions: note }]),
+);
+
+/** The instance `from` relays events to the instance `1`. The input `bad` fails a creation. */
+async function start(options: Untyped = {}, cluster = new TestCluster()) {
+  const jobs = new Jobs();
+  const hooks = { onEntry: (): void => {} };
+  const relay = sendTo(
+    ({ event }: Untyped) => instanceRef('m', '1', { create: event.create ?? false }),
+    ({ event }: Untyped) => event.message,
+  );
+  const check = assign(({ context }: Untyped) => (context.input === 'bad' ? fail() : {}));
+  const machine = createMachine({
+    context: ({ input }: Untyped) => ({ input }),
+    entry: [...(options.repeatActions === undefined ? [] : [() => hooks.onEntry()]), check],
+    initial: 'open',
+    on: { relay: { actions: relay }, end: '.done', work: '.working', ...NOTED },
+    states: { open: {}, working: { invoke: { src: 'job' } }, done: { type: 'final' } },
+  }).provide({ actors: { job: jobs.promise } });
+  const process = await deploy(cluster, machine, options);
+  const sender = await process.create('from');
+  const post = async (type: string, create?: unknown, data?: string): Promise<void> => {
+    await sender.send({ type: 'relay', message: { type, data }, create });
+    await cluster.advance();
+  };
+  const waiting = async (): Promise<number> => (await process.count()).waiting;
+  return { cluster, process, machine, jobs, hooks, post, waiting, ref: process.get('1') };
+}
+
+test('messages wait visibly for their recipient, without any work for a worker', async (t) => {
+  const { cluster, process, post, waiting, ref } = await start();
+  await post('a');
+  await post('b');
+  cluster.store.move(0);
+  await t.rejects(ref.getSnapshot(), { code: 'NOT_FOUND' });
+  await t.rejects(ref.send({ type: 'c' }), { code: 'NOT_FOUND' });
+  const before = cluster.requests.once;
+  await cluster.advance(20 * LEASE_MS);
+  t.equal(cluster.requests.once, before, 'the store stays idle');
+  t.equal(cluster.store.ask(0, TRACKED_POLL, { host: '', machines: ['m'] }).dueInMicros, Infinity);
+  t.match(cluster.store.ask(0, OVERDUE, {}), [{ overdueMicros: 0 }]);
+  t.match(await process.count(), { total: 1, waiting: 1 });
+  const { inbox } = cluster.store.ask(0, READ, { host: 'an old host', key: 'm/1' });
+  t.same(inbox, [], 'a host of cluster version 6 cannot drop them');
+  cluster.dropsHints = true;
+  await process.create('1');
+  await ref.send({ type: 'c' });
+  t.same([await notesOf(process), await waiting(), cluster.errors], [[...'abc'], 0, []]);
+});
+
+test('a creating message neither waits for earlier messages nor overtakes them', async (t) => {
+  for (const data of ['', 'beyond the view'.repeat(1_000)]) {
+    for (const options of [{}, { repeatActions: false }]) {
+      const { cluster, process, post, ref } = await start(options);
+      for (const type of 'abc') await post(type, false, data);
+      await post('d', { input: 7 });
+      t.same([await notesOf(process), cluster.errors], [[...'abcd'], []]);
+      t.equal((await ref.getSnapshot()).context.input, 7);
+    }
+  }
+});
+
+test('an event that a promise sends through a reference waits too', async (t) => {
+  const cluster = new TestCluster();
+  const src = untyped.fromPromise(async ({ input: to }: Untyped) => {
+    for (const event of [{ type: 'a' }, { type: 'b', run: () => {} }, { type: 'c' }]) {
+      to.send(event);
+      await cluster.advance();
+    }
+  });
+  const invoke = { src, input: ({ event }: Untyped) => event.to };
+  const on = { ...NOTED, go: '.sending' };
+  const states = { idle: {}, sending: { invoke: { ...invoke, onDone: 'idle' } } };
+  const process = await deploy(cluster, createMachine({ initial: 'idle', on, states }));
+  const sender = await process.create('from');
+  await sender.send({ type: 'go', to: process.get('1') });
+  await sender.waitFor((it) => it.matches('idle'));
+  await process.create('1');
+  t.same([await notesOf(process), errorCodes(cluster)], [['a', 'c'], ['NOT_FOUND']]);
+});
+
+test('a message reaches the next instance after a delete or an expiry', async (t) => {
+  const { cluster, process, post, ref } = await start({ expireAfterMs: 10 });
+  await process.create('1');
+  await ref.delete();
+  await post('a');
+  await process.create('1');
+  t.same(await notesOf(process), ['a']);
+  await ref.send({ type: 'end' });
+  await post('ignored');
+  await cluster.advance(10);
+  await post('b');
+  await process.create('1');
+  t.same(await notesOf(process), ['b']);
+});
+
+test('the messages of a failed instance outlive its expiry, but not its delete', async (t) => {
+  for (const ending of ['expiry', 'delete']) {
+    const { cluster, process, jobs, post, ref } = await start({ expireFailedAfterMs: 10 });
+    await ref.send({ type: 'work' }, { create: true });
+    jobs.reject(new Error('down'));
+    await post('a');
+    await (ending === 'delete' ? ref.delete() : cluster.advance(10));
+    await process.create('1');
+    t.same(await notesOf(process), ending === 'delete' ? [] : ['a'], ending);
+  }
+});
+
+test('a delete keeps a message that a healthy instance has not handled yet', async (t) => {
+  const { cluster, process, post, waiting, ref } = await start();
+  await post('a');
+  const [body = ''] = storedView(cluster).inbox;
+  await process.create('1');
+  await notesOf(process);
+  const messages = [{ shard: 0, key: 'm/1', body }];
+  cluster.store.ask(0, DELIVER, { from: 1, to: 0, first: 0, messages });
+  await ref.delete();
+  t.equal(await waiting(), 1);
+  await ref.delete();
+  t.equal(await waiting(), 0, 'a delete of the missing instance drops it');
+  await process.create('1');
+  t.same(await notesOf(process), []);
+});
+
+test('a creation that fails keeps the messages', async (t) => {
+  for (const options of [{}, { repeatActions: false }, { repeatActions: true }]) {
+    const { cluster, process, post, waiting, ref } = await start({ ...options, maxAttempts: 1 });
+    await post('a');
+    await t.rejects(process.create('1', 'bad'), { code: 'STEP_FAILED' });
+    t.equal(await waiting(), 1);
+    await post('poison', { input: 'bad' });
+    await post('b');
+    t.match(await ref.suspension(), /a bug/);
+    await t.rejects(ref.skip(), { code: 'NOT_FOUND' });
+    await cluster.advance(LEASE_MS);
+    await process.create('1');
+    t.same(await notesOf(process), ['a', 'b'], 'skip() drops only the message that has failed');
+  }
+});
+
+test('a creation that a crash undoes keeps the messages', async (t) => {
+  const { cluster, process, machine, hooks, post } = await start({ repeatActions: false });
+  await post('a');
+  const { host } = process.backend;
+  hooks.onEntry = process.kill;
+  host.call('m/1', { type: 'create', input: 1, idempotencyKey: 'k' }, fail);
+  await cluster.advance();
+  hooks.onEntry = () => {};
+  const next = await deploy(cluster, machine);
+  await cluster.advance(2 * LEASE_MS);
+  t.same([errorCodes(cluster), (await next.count()).waiting], [['STEP_FAILED'], 1]);
+  await next.create('1');
+  t.same(await notesOf(next), ['a']);
+});
+
+test('a shard drops a message, as its log always did, until its upgrade', async (t) => {
+  const { cluster, process, post } = await start({}, new TestCluster(1, 6));
+  await post('a');
+  t.match(cluster.errors, [{ code: 'NOT_FOUND', message: /m\/1 was dropped.*upgrade all/ }]);
+  cluster.store.upgrade();
+  cluster.store.move(0);
+  await post('b');
+  await process.create('1');
+  t.same([await notesOf(process), cluster.errors.length], [['b'], 1]);
+});
