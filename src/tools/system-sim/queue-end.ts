@@ -21,7 +21,7 @@ import type { SimDisk } from '../sim/disk.js';
 import { endsOf } from './families.js';
 
 /** A reliable message that has not left its sender yet. */
-export interface UnsentMessage {
+interface UnsentMessage {
   readonly message: Outgoing;
   /** The module that was running when the step sent the message. */
   readonly system: SystemDefinition;

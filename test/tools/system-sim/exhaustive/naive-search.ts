@@ -84,7 +84,7 @@ export interface NaiveResult {
   readonly isLinearizable: boolean;
 }
 
-export interface NaiveLimits {
+interface NaiveLimits {
   /** Time passes only by days, and a run's `cost` is at most this. */
   readonly bound?: number | undefined;
   /** An actor gets no request or timeout while a reliable link of it has two equal messages. */
