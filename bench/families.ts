@@ -1,6 +1,7 @@
 /**
  * Measures a persistent family at three sizes: its rate under random events, compared with durable
- * statecharts, and the memory, the backup and the restart of the largest size.
+ * statecharts, and the memory, the backup and the restart of the largest size. Another family
+ * measures transfers between members.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,12 +9,13 @@ import { fileURLToPath } from 'node:url';
 import { startDurable } from '../src/entry/durable.js';
 import { stream } from '../src/runtime/random/prng.js';
 import { startSystem } from '../src/services/system/index.js';
+import type accounts from './families-accounts.js';
 import type { FamilyRestart } from './families-restart.js';
 import type orders from './families-system.js';
 import { EXPIRY_MS, order } from './families-system.js';
 import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
 import { durationOption } from './framework/options.js';
-import { drive } from './peers/numbered-operations.js';
+import { drive, type Operation } from './peers/numbered-operations.js';
 import { workerHeapBytes } from './peers/worker-heaps.js';
 import { Sandbox } from './systems/sandbox.js';
 
@@ -23,11 +25,14 @@ const CALLERS = 256;
 /** The systems take turns, so that a change in the machine's speed affects all of them. */
 const ROUNDS = 5;
 const WARM_UP_ROUNDS = 2;
+/** The transfers take this share of the option `duration` in addition, as much as each rate. */
+const TRANSFER_SHARE = 1 / 4;
 /** A long timeout, so that a disk stall does not trigger an election during the measurement. */
 const ELECTION_MS = [2_000, 4_000] as const;
 /** The slowest answer without an operator's call is measured over this time. */
 const IDLE_MS = 500;
 const MODULE = new URL('./families-system.js', import.meta.url);
+const ACCOUNTS = new URL('./families-accounts.js', import.meta.url);
 const RESTART = fileURLToPath(new URL('./families-restart.js', import.meta.url));
 const SHIFTED_CLOCK = fileURLToPath(new URL('./peers/shifted-clock.cjs', import.meta.url));
 
@@ -81,14 +86,14 @@ async function startInstances(dataDir: string, count: number): Promise<Orders> {
   return { system: DURABLE, count, send, [Symbol.asyncDispose]: () => durable.close() };
 }
 
-async function timeRound({ count, send }: Orders, ms: number, seed: number) {
-  const random = stream(seed, 'keys');
+/** Each caller repeats `call` for the given time. Its argument counts the calls. */
+async function timeRound(ms: number, call: Operation) {
   const cpuBefore = process.cpuUsage();
   const startMs = performance.now();
   let events = 0;
   const goesOn = (): boolean => performance.now() < startMs + ms;
   await drive(CALLERS, goesOn, () => {
-    return send(keyAt(random.below(count)), { type: events++ % 2 === 0 ? 'add' : 'check' });
+    return call(events++);
   });
   const { user, system } = process.cpuUsage(cpuBefore);
   return {
@@ -98,25 +103,36 @@ async function timeRound({ count, send }: Orders, ms: number, seed: number) {
   };
 }
 
+type Round = Awaited<ReturnType<typeof timeRound>>;
+
+/** A median would hide the rounds that have a compaction or a major garbage collection. */
+function rateOf(rounds: readonly Round[], time: 'seconds' | 'cpuSeconds') {
+  const total = (field: keyof Round) => rounds.reduce((sum, it) => sum + it[field], 0);
+  return {
+    value: total('events') / total(time),
+    samples: rounds.map((it) => it.events / it[time]),
+  };
+}
+
 async function measureRates(all: readonly Orders[], context: RunContext): Promise<Row[]> {
   const ms = (1000 * context.option('duration')) / (all.length * (WARM_UP_ROUNDS + ROUNDS));
-  const results = all.map((it) => ({ it, rounds: [] as Awaited<ReturnType<typeof timeRound>>[] }));
+  const results = all.map((it) => ({ it, rounds: [] as Round[] }));
   for (let round = 1 - WARM_UP_ROUNDS; round <= ROUNDS; round++) {
     context.progress(round < 1 ? 'warm-up' : `round ${round} of ${ROUNDS}`);
     for (const { it: orders, rounds } of results) {
       context.signal.throwIfAborted();
-      const result = await timeRound(orders, ms, context.seed + WARM_UP_ROUNDS + round);
+      const random = stream(context.seed + WARM_UP_ROUNDS + round, 'keys');
+      const result = await timeRound(ms, (number) => {
+        const type = number % 2 === 0 ? 'add' : 'check';
+        return orders.send(keyAt(random.below(orders.count)), { type });
+      });
       if (round >= 1) rounds.push(result);
     }
   }
   return results.flatMap(({ it: { system, count }, rounds }) => {
-    // A median would hide the rounds that have a compaction or a major garbage collection.
     const row = (name: string, unit: string, time: 'seconds' | 'cpuSeconds'): Row => {
-      const total = (field: typeof time | 'events') =>
-        rounds.reduce((sum, it) => sum + it[field], 0);
-      const samples = rounds.map((it) => it.events / it[time]);
       const cell = { case: caseOf(count), column: '', group: system };
-      return { name, unit, value: total('events') / total(time), samples, cell };
+      return { name, unit, ...rateOf(rounds, time), cell };
     };
     const name = rateName(system, count);
     return [row(name, 'events/s', 'seconds'), row(`${name}, CPU`, 'events/CPU s', 'cpuSeconds')];
@@ -129,6 +145,34 @@ async function compareWith(largest: Orders, sandbox: Sandbox, context: RunContex
   await using middle = await startFamily(sandbox.directory(), medium, context);
   await using durable = await startInstances(sandbox.directory(), medium);
   return await measureRates([smallest, middle, largest, durable], context);
+}
+
+/** A transfer is a call that debits one member, and a message that credits another. */
+async function measureTransfers(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
+  context.progress('transfers');
+  const [count] = sizesOf(context);
+  await using running = await startSystem<typeof accounts>({
+    module: ACCOUNTS,
+    dataDir: sandbox.directory(),
+  });
+  const accountAt = (number: number) => running.families.account.get(keyAt(number));
+  const random = stream(context.seed, 'keys');
+  const transfer = (): Promise<unknown> => {
+    const from = random.below(count);
+    const to = keyAt((from + random.uniform(1, Math.max(1, count - 1))) % count);
+    return accountAt(from).send({ type: 'transfer', to });
+  };
+  const ms = (1000 * TRANSFER_SHARE * context.option('duration')) / (WARM_UP_ROUNDS + ROUNDS);
+  const rounds: Round[] = [];
+  while (rounds.length < WARM_UP_ROUNDS + ROUNDS) {
+    context.signal.throwIfAborted();
+    rounds.push(await timeRound(ms, transfer));
+  }
+  const row = (column: string, unit: string, time: 'seconds' | 'cpuSeconds'): Row => {
+    const rate = rateOf(rounds.slice(WARM_UP_ROUNDS), time);
+    return { ...cellRow(`transfers among ${caseOf(count)}`, column, unit, rate.value), ...rate };
+  };
+  return [row('rate', 'transfers/s', 'seconds'), row('CPU', 'transfers/CPU s', 'cpuSeconds')];
 }
 
 /** Times an operator's calls under the usual load, with the slowest answer during each call. */
@@ -212,7 +256,7 @@ async function measureRestarts(sandbox: Sandbox, dataDir: string, context: RunCo
 
 export const familiesBenchmark: Benchmark = {
   name: 'families',
-  description: 'a persistent family of actors: rate by size, memory, backup, and restart',
+  description: 'a persistent family of actors: rate by size, memory, backup, restart, transfers',
   options: [
     { ...durationOption(28, 2), description: 'time for comparing the rates' },
     {
@@ -245,7 +289,8 @@ export const familiesBenchmark: Benchmark = {
     return Sandbox.run(context.signal, async (sandbox) => {
       const dataDir = sandbox.directory();
       const running = await measureRunning(sandbox, dataDir, context);
-      return [...running, ...(await measureRestarts(sandbox, dataDir, context))];
+      const restarts = await measureRestarts(sandbox, dataDir, context);
+      return [...running, ...restarts, ...(await measureTransfers(sandbox, context))];
     });
   },
 };

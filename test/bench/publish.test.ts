@@ -68,7 +68,8 @@ const WITHOUT_RIVAL: Readonly<Record<string, RegExp>> = {
   election: /^(serve, |(paper, )?\d+–\d+ ms, )/,
   exhaustive: /^Paxos, /,
   failover: /^conclave: (thread|SIGSTOP (after a slow sync|of a clerk's server)), |trials$|load$/,
-  families: /^family: 1(00)?,000 members|, memory each$|^(restart|no call|count|list|backup)/,
+  families:
+    /^family: 1(00)?,000 members|, memory each$|^(restart|no call|count|list|backup|transfers)/,
   mapreduce: /^conclave mapreduce wc, (a quarter of|four times) the text/,
 };
 
