@@ -17,6 +17,7 @@ const DEFAULTS = `
   src/runtime/storage/log/log-format.ts BATCH_BYTES_MAX BODY_BYTES_MAX
   src/runtime/storage/log/segmented-log.ts firstBytes maxBytes
   src/runtime/storage/log/snapshot-files.ts BLOCK_BYTES
+  src/services/system/families/partition.ts MEMBERS_MAX firstBytes maxBytes
   src/store/remote/client-protocol.ts CALL_BYTES_MAX
 `;
 
@@ -55,6 +56,11 @@ const INPUT_LIMITS = `
   src/services/redis/store/keyspace/session-table.ts REPLY_BYTES_MAX SESSIONS_MAX
   src/services/redis/store/parts.ts PARTS_BYTES_MAX WHOLE_BYTES_MAX
   src/services/redis/store/reply.ts DEPTH_MAX
+  src/services/system/calls/idempotency-keys.ts KEYS_BYTES_MAX
+  src/services/system/messaging/addresses.ts KEY_LENGTH_MAX
+  src/services/system/messaging/messages.ts STORED_MESSAGE_BYTES_MAX depthMax errorBytesMax
+  src/services/system/promise-options.ts CONCURRENCY_MAX
+  src/services/system/storage/records.ts errorBytesMax
   src/runtime/structured/structured.ts LIST_LENGTH_MAX SET_SIZE_MAX
   src/store/remote/client-protocol.ts REQUEST_BYTES_MAX
 `;
@@ -74,12 +80,15 @@ const LOOP_BOUNDS = `
   actors/client/distance.ts LONG_INTERVAL
   machines/mapreduce/mr-worker.ts TRIES_MAX
   machines/reducer.ts maxIterations
+  src/runtime/host/supervision.ts REMEMBERED_CRASHES_MAX restartsMax
   src/runtime/storage/log/log-identity.ts BACKOFF_BATCHES_MAX
   src/services/durable/xstate/isolated-system.ts MICROSTEPS_MAX
   machines/durable/header.ts DOUBLINGS_MAX
   src/services/durable/xstate/invoke-usage.ts DEPTH_MAX
   src/services/durable/xstate/origins.ts CLOCK_READS_MAX
   src/services/redis/requests/long-read.ts TRIES_MAX
+  src/services/system/links/senders.ts PROBE_TICKS_MAX
+  src/services/system/stepping/stepper.ts MICROSTEPS_MAX
   src/store/remote/client-connection.ts SILENT_TICKS_MAX
   src/store/remote/server-connection.ts SILENT_TICKS_MAX
 `;
@@ -96,6 +105,9 @@ const ALLOCATION = `
   src/services/redis/store/keyspace/key-index.ts SLOTS_MIN USED_MAX
   src/services/redis/store/keyspace/slabs.ts UNITS_PER_SLAB
   src/services/redis/store/keyspace/warm-memory.ts PAGE_BYTES
+  src/services/system/calls/calls.ts #sweepAtSize
+  src/services/system/messaging/flat-events.ts FIELDS_MAX FLAT_BYTES_MAX TEXT_LENGTH_MAX
+  src/services/system/stepping/state-plans.ts PLANS_MAX
 `;
 
 /** They limit warnings, statistics, traces and the checkers themselves. */
@@ -103,22 +115,30 @@ const DIAGNOSTICS = `
   machines/mapreduce/job-spec.ts SKIPPED_EXAMPLES_MAX
   machines/mapreduce/job-state.ts NOTES_MAX
   machines/raft/invariants.ts ROUNDS_MAX RUNS_MAX SIZES_MAX
+  src/runtime/chart-model/extract.ts DATA_DEPTH_MAX EXPRESSION_LENGTH_MAX
   src/runtime/chart-model/labels.ts PARAMS_LENGTH_MAX
+  src/runtime/support/list-of.ts LISTED_MAX
   src/runtime/support/long-task.ts STEPS_PER_REPORT
   src/runtime/support/misspelt.ts LENGTH_MIN WARNINGS_MAX
   src/runtime/trace/record.ts limit
+  src/runtime/trace/samples.ts SAMPLE_CHARS_MAX
   src/services/durable/record/history.ts maxBytes maxSteps
   src/services/durable/record/header.ts ERROR_CHARS_MAX
   src/services/durable/record/values.ts WARNINGS_MAX
-  src/services/durable/jobs/attempt.ts maxStringLength
   src/services/durable/xstate/jobs.ts RETRY_ERROR_CHARS_MAX
   src/services/mapreduce/output-line.ts QUOTED_UNITS_MAX
   src/services/redis/protocol/error-counts.ts CODES_MAX CODE_BYTES_MAX
   src/services/redis/store/errors.ts QUOTED_BYTES_MAX
+  src/services/system/links/dead-letters.ts ERROR_FIELDS_MAX ERROR_TEXT_LENGTH_MAX
+  src/services/system/messaging/messages.ts LABEL_BYTES_MAX
+  src/services/system/storage/stored-outcomes.ts REASON_LENGTH_MAX
   src/runtime/structured/structured-writer.ts ERROR_TEXT_CHARS
 `;
 
-/** `conclave sim` omits preallocation, Lua, tracking, slow subscribers and large lock owners. */
+/**
+ * `conclave sim` omits preallocation, Lua, tracking, slow subscribers and large lock owners. It
+ * also omits a system's subscribers, and the limit that a binding sets for a turn.
+ */
 const NOT_SIMULATED = `
   actors/kv/kv-machine.ts LOGGED_CLAIM_BYTES_MAX
   src/runtime/storage/log/segmented-log.ts PREPARE_BELOW_BYTES PREPARE_FROM_BYTES
@@ -132,6 +152,8 @@ const NOT_SIMULATED = `
   src/services/redis/store/scripts/evaluate.ts COPIED_BYTES_MIN
   src/services/redis/store/scripts/libraries.ts LIBRARY_BYTES_MAX
   src/services/redis/store/work.ts STEPS_OF_FLUSH STEPS_OF_PART
+  src/services/system/driver.ts VOLATILE_TURN_INPUTS_MAX
+  src/services/system/instance.ts BATCH_BYTES_MAX
 `;
 
 /** Units, ranges of identifiers, and constants of formats and of arithmetic. */
@@ -162,6 +184,7 @@ const NOT_LIMITS = `
   src/services/redis/store/keyspace/item.ts WORD
   src/services/redis/store/strings/long-double.ts DECIMAL_EXPONENT_MAX EXPONENT_MAX TEXT_LENGTH_MAX
   src/services/redis/store/strings/long-double.ts EXPONENT_MIN
+  src/services/system/links/links.ts BACKLOG_UNIT_BYTES
   src/runtime/structured/structured.ts MARKED_BYTES_MAX
 `;
 

@@ -175,6 +175,14 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   'ledger.once': ['once', 'Each addition is on disk exactly once, in order.'],
   'ledger.acknowledged': ['acknowledged', 'Every acknowledged addition is on disk.'],
 
+  // Reliable links between users' actors.
+  'links.once': ['handled once', 'A message is handled at most once, after its sender stored it.'],
+  'links.order': ['ordered links', 'The messages of a sender to a receiver are handled in order.'],
+  'links.gap': ['no gaps', 'A receiver reports no gap in a link, unless data was restored.'],
+  'links.letters': ['dead letters', 'A dead letter has a cause, and stays until it is repaired.'],
+  'links.poison': ['poison guard', 'A message that ends its receiver soon becomes a dead letter.'],
+  L33: ['messages arrive', 'Every message is handled or discarded, and its rows are deleted.'],
+
   // Liveness of Raft.
   L1: ['leader elected', 'All live nodes follow one leader.'],
   L2: ['stable leader', 'The leader does not change.'],

@@ -22,10 +22,14 @@ const UNREACHED = ['kv.lockAllowanceBytes', 'redis.runShards', 'topology.removed
 const EXEMPT = [...OVERRIDDEN, ...UNREACHED];
 
 const isOfRepair = (name: string) => name.startsWith('repair.');
+const isOfSystems = (name: string) => /^(families|links|rows)\./.test(name);
+const isOfSwarm = (name: string) =>
+  !name.startsWith('durable.') && !isOfRepair(name) && !isOfSystems(name);
 const SEARCHES = [
   // The swarm has no durable hosts. The simulations in `test/services/durable` have them.
-  ['the swarm', {}, (name: string) => !name.startsWith('durable.') && !isOfRepair(name)],
+  ['the swarm', {}, isOfSwarm],
   ['raft-bad-files', { scenario: 'raft-bad-files' }, isOfRepair],
+  ['links', { scenario: 'links' }, isOfSystems],
 ] as const;
 
 /** The seed that has read each limit while it was small. */

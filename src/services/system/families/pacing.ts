@@ -3,6 +3,7 @@
  * members. After a downtime, all of that is due at once, and its messages would overflow a mailbox.
  */
 import type { Address, Micros } from '../../../../actors/ports.js';
+import { limit } from '../../../../machines/limits.js';
 import { MAILBOX_INPUTS_MAX } from '../../../runtime/router/overflow.js';
 import type { PartitionHost } from '../host.js';
 import { PARTITIONS } from '../messaging/addresses.js';
@@ -11,12 +12,12 @@ import type { Outbox } from '../outbox.js';
 /** A mailbox with this load is congested; see `mailbox-loads.ts`. */
 export const CONGESTED_LOAD = MAILBOX_INPUTS_MAX / 4;
 /** A batch has this many members. The partition's messages then get a turn. */
-const BATCH_MEMBERS_MAX = 1024;
+const BATCH_MEMBERS_MAX = limit('families.batchMembers', 1024, [1, 2]);
 /**
  * A batch ends when this many messages of the partition's batches wait for the disk. With many
  * families the limit is lower, so that the waiting messages of all partitions fit into one mailbox.
  */
-const UNSTORED_MESSAGES_MAX = 2048;
+const UNSTORED_MESSAGES_MAX = limit('families.unstoredMessages', 2048, [1, 4]);
 /**
  * While a mailbox of the system is congested, one small batch of timers and one of starts run in
  * each interval. A small batch may send only this share of the usual number of messages.
@@ -47,7 +48,7 @@ export class Pacer {
   constructor(driver: PacedDriver) {
     this.#driver = driver;
     const partitions = PARTITIONS * driver.host.names.families.size;
-    this.#unstoredMax = Math.min(UNSTORED_MESSAGES_MAX, CONGESTED_LOAD / partitions);
+    this.#unstoredMax = Math.min(UNSTORED_MESSAGES_MAX(), CONGESTED_LOAD / partitions);
   }
 
   get isCongested(): boolean {
@@ -81,7 +82,7 @@ export class Pacer {
 
   #batchSize(work: Work, now: Micros): { members: number; messages: number } {
     this.#pollAt = this.#driver.host.loads?.isCongested ? now + CONGESTION_POLL_MICROS : 0;
-    if (!this.isCongested) return { members: BATCH_MEMBERS_MAX, messages: this.#unstoredMax };
+    if (!this.isCongested) return { members: BATCH_MEMBERS_MAX(), messages: this.#unstoredMax };
     if (now < this.#smallBatchAt[work]) return { members: 0, messages: 0 };
     this.#smallBatchAt[work] = now + SMALL_BATCH.intervalMicros;
     return { members: SMALL_BATCH.members, messages: this.#unstoredMax * SMALL_BATCH.share };

@@ -7,6 +7,7 @@ import { exactlyOnce } from './exactly-once.js';
 import { identityScenario } from './identity.js';
 import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
+import { linksScenario } from './links/links.js';
 import { mapReduceLab, mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
 import { pipelineScenario } from './pipeline.js';
 import { raftWithBadFiles } from './raft/bad-files.js';
@@ -57,6 +58,7 @@ export const LABS: readonly Scenario[] = [
   raftWithBadFiles,
   distantShards,
   writeOrder,
+  linksScenario,
 ];
 
 /**
