@@ -245,9 +245,11 @@ function inPackets(messages: readonly LinkMessage[]): LinkMessage[][] {
   const packets: LinkMessage[][] = [];
   let packet: LinkMessage[] = [];
   let bytes = Infinity;
+  const bytesMax = PACKET_BYTES_MAX();
+  const messagesMax = PACKET_MESSAGES_MAX();
   for (const message of messages) {
     bytes += message.payload.length;
-    if (bytes > PACKET_BYTES_MAX() || packet.length === PACKET_MESSAGES_MAX()) {
+    if (bytes > bytesMax || packet.length === messagesMax) {
       packet = [];
       packets.push(packet);
       bytes = message.payload.length;

@@ -66,7 +66,6 @@ class IncomingLink implements MessageQueue {
     const packet = this.packets[0] as ArrivedPacket;
     if (number === packet.last) this.packets.shift();
     this.position = number;
-    this.hasMoved = true;
     this.#receiver.handle(this, packet.messages[number - packet.first] as LinkMessage, poison);
     return true;
   }
@@ -132,8 +131,11 @@ export class Receivers {
 
   /** The effects of the step must wait for the position, even if the state does not change. */
   handle(link: IncomingLink, { payload, flags }: LinkMessage, poison: Error | undefined): void {
-    this.#driver.outbox.holdBack();
-    this.#answer(link, 'ack');
+    if (!link.hasMoved) {
+      link.hasMoved = true;
+      this.#driver.outbox.holdBack();
+      this.#answer(link, 'ack');
+    }
     this.#handler({ from: link.source, to: this.#driver.name, payload, flags }, poison);
   }
 
