@@ -43,7 +43,8 @@ export class StoreHandle {
   /**
    * Writes a consistent backup of the whole store to a file or a stream, while the store serves.
    * The backup has every write that was acknowledged before the call. Rejects with `OUTPUT` if it
-   * cannot be written, and with `TIMEOUT` if a group has no leader.
+   * cannot be written, or would replace anything but a backup of this store. Rejects with `TIMEOUT`
+   * if a group has no leader.
    *
    * @example
    * await store.backup('store.backup');

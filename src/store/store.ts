@@ -3,6 +3,7 @@
  * opens one with `openStore`, and supplies only its content and its public methods.
  */
 import { once } from 'node:events';
+import { resolve as resolvePath } from 'node:path';
 import type { GroupId } from '../../machines/shards/configuration.js';
 import { hasLayout } from '../runtime/storage/files/layout-file.js';
 import { type Abortable, abortableCall, aborted, signalOf } from '../runtime/support/aborted.js';
@@ -11,6 +12,7 @@ import { assertRealTimers } from '../runtime/support/fake-timers.js';
 import { BOOLEAN, checkOptions, FUNCTION, TIMEOUT } from '../runtime/support/misspelt.js';
 import { setImmediate } from '../runtime/support/timers.js';
 import { readPendingRestore } from './backup/pending-restore.js';
+import { ensureStoreId } from './backup/store-id.js';
 import type { BackupSubject } from './backup/take-backup.js';
 import { JOIN_OPTIONS, type JoinOptions } from './bootstrap/join-check.js';
 import { joinCluster } from './bootstrap/join-cluster.js';
@@ -65,12 +67,14 @@ export async function openStore<Service, T extends Topology = Topology>(
   const topology = (await openTopology(content, { ...options, options: raft, lifecycle })) as T;
   try {
     const ended = once(topology.replicas.events, 'ended');
-    const store = new Store(topology, content, signal);
+    const store = new Store(topology, content, options);
     // Only a `SharedContent` has remote clients.
     if (topology.peers !== undefined && !('check' in content)) {
       topology.replicas.system.servers.acceptClient = refuseClients(content.name);
     }
     const service = await Promise.race([createService(store), aborted(signal)]);
+    // A start that is refused must not change the directory, so the id is written only now.
+    store.ensureId();
     lifecycle.send({ type: 'caughtUp' });
     // The reply to the admin command that has removed this server is sent first.
     void ended.then(() => setImmediate(() => store.close().catch(() => {})));
@@ -141,6 +145,8 @@ export class Store<T extends Topology = Topology> {
   readonly replicas: T['replicas'];
   /** Resolves when clients may send requests, with the monitor that refuses writes at a limit. */
   readonly started: Promise<CapacityMonitor>;
+  readonly #dataDir: string | undefined;
+  #id: string | undefined;
   readonly #clients: StoreClient[] = [];
   readonly #shutdownSteps: ShutdownSteps[] = [];
   #startShutdown = (): void => {};
@@ -152,7 +158,9 @@ export class Store<T extends Topology = Topology> {
     };
   });
 
-  constructor(topology: T, content: Content, signal: AbortSignal | undefined) {
+  constructor(topology: T, content: Content, options: OpenStoreOptions) {
+    const signal = signalOf(options);
+    this.#dataDir = options.dataDir && resolvePath(options.dataDir);
     const { replicas } = topology;
     this.topology = topology;
     this.replicas = replicas;
@@ -187,12 +195,19 @@ export class Store<T extends Topology = Topology> {
     return abortableCall('leader', options, find);
   }
 
+  /** Returns a single server's id, and creates it if necessary. A cluster has its own id. */
+  ensureId(): string | undefined {
+    if (this.topology.description.cluster !== undefined) return undefined;
+    this.#id ??= ensureStoreId(this.#dataDir);
+    return this.#id;
+  }
+
   /** The store as `takeBackup` needs it. */
   get backupSubject(): BackupSubject {
     const { replicas, topology } = this;
     const down = (nodes: readonly string[]) => nodes.filter(replicas.isDead);
     return {
-      description: topology.description,
+      description: { ...topology.description, store: this.ensureId() },
       groups: () => topology.groupsToBackUp(),
       clusterVersion: () => replicas.system.storedVersion,
       isClosed: () => replicas.operator.isClosed,

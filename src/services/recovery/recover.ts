@@ -34,6 +34,7 @@ import {
   writePendingRestore,
 } from '../../store/backup/pending-restore.js';
 import { type BackupDestination, saveBackup, saveToFile } from '../../store/backup/save-backup.js';
+import { STORE_ID_FILE } from '../../store/backup/store-id.js';
 import { SESSIONS_FILE } from '../../store/replicas/session-ttl.js';
 import { assertOthersStopped } from './old-members.js';
 import { type RecoveryReport, readStoppedStore } from './stopped-store.js';
@@ -42,7 +43,7 @@ const KEPT_PREFIX = 'before-recovery-';
 /** The files of the old cluster. Other files, such as certificates, stay where they are. */
 const OLD_FILES = [
   ...Object.values(LAYOUT_FILES),
-  ...[ACTORS, LOG_IDS, 'retired', CLUSTER_FILE, SESSIONS_FILE],
+  ...[ACTORS, LOG_IDS, 'retired', CLUSTER_FILE, SESSIONS_FILE, STORE_ID_FILE],
   ...['server.json', 'state-machine.json'],
 ];
 

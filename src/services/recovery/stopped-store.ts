@@ -26,6 +26,7 @@ import { unixMs } from '../../runtime/support/timers.js';
 import { moduleUrl } from '../../runtime/support/user-module.js';
 import { BackupEncoder, type BackupStream, USER_CONTENT } from '../../store/backup/backup-file.js';
 import { clockWarnings } from '../../store/backup/pending-restore.js';
+import { readStoreId } from '../../store/backup/store-id.js';
 import { LastingSessions, StoppedReplica } from '../../store/replicas/stopped-replica.js';
 import { readStoredLayout } from '../../store/stored-layout.js';
 import { scriptEngine } from '../redis/script-engine.js';
@@ -118,7 +119,8 @@ async function replayStore(
   const watermarks = highestWatermarks(found.map(({ replicated }) => watermarksOf(replicated)));
   // The data is as old as its last entry, however long the server has been stopped.
   const createdMs = Math.floor(watermarks.unixMicros / 1000) || unixMs();
-  const header = { ...description, createdMs, ...watermarks };
+  const store = readStoreId(dataDir);
+  const header = { ...description, store, createdMs, ...watermarks };
   warnings.push(...clockWarnings(header));
   if (groups.length > 1) warnings.push(groupsWarning(groups.length));
   const report: RecoveryReport = {

@@ -45,6 +45,8 @@ export interface BackupHeader extends Watermarks {
   readonly createdMs: number;
   /** See `BackupInfo.clusterId`. */
   readonly cluster?: string | undefined;
+  /** The id of a single server's store; see `store-id.ts`. Absent below cluster version 7. */
+  readonly store?: string | undefined;
 }
 
 /**
@@ -236,6 +238,26 @@ export class BackupReader {
       step = checker.next(bytes);
     }
     return step.value;
+  }
+
+  /**
+   * Reads the first header, without checking the rest of the file. Returns undefined unless the file
+   * starts like a backup of a known version.
+   */
+  firstHeader(): BackupHeader | undefined {
+    const headerAt = FILE_HEAD_BYTES + RECORD_HEAD_BYTES;
+    const head = this.#read(0, headerAt);
+    if (head.length < headerAt || !head.subarray(0, MAGIC.length).equals(MAGIC)) return undefined;
+    const length = head.readUInt32LE(FILE_HEAD_BYTES + 1);
+    const isKnown = head.readUInt32LE(MAGIC.length) <= CLUSTER_VERSION;
+    if (!isKnown || head[FILE_HEAD_BYTES] !== HEADER || length > RECORD_BYTES_MAX) return undefined;
+    const text = this.#read(headerAt, length).toString();
+    try {
+      const header = JSON.parse(text) as BackupHeader | null;
+      return typeof header?.content === 'string' ? header : undefined;
+    } catch {
+      return undefined;
+    }
   }
 
   /** Reads a shard's snapshot from a verified file. Each piece is valid until the next is read. */

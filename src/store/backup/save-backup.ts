@@ -11,20 +11,24 @@ import { isPlainFile } from '../../runtime/storage/files/plain-file.js';
 import { interrupted } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import {
+  type BackupHeader,
   type BackupInfo,
+  BackupReader,
   type BackupStream,
   type VerifiedBackup,
   verifyFile,
 } from './backup-file.js';
 
 /**
- * The path of a file, which is replaced only by a complete backup, or a stream, which is ended
- * after the backup.
+ * The path of a file, or a stream, which is ended after the backup. An existing file must be empty
+ * or an earlier backup of the same store, and is replaced only by a complete backup.
  *
  * @example
  * await store.backup('store.backup');
  */
 export type BackupDestination = string | NodeJS.WritableStream;
+
+const KEEP_FILE = 'choose another name, or move the file away';
 
 /** Rejects with `OUTPUT`, `INTERRUPTED` or the error of `bytes`. */
 export async function saveBackup(
@@ -45,13 +49,51 @@ export async function saveBackup(
     }
     if (!existsSync(dirname(destination))) throw new Error('its directory does not exist');
     const path = found === undefined ? destination : realpathSync(destination);
-    return (await saveToFile(bytes, path, { signal })).info;
+    // A file that is no backup is refused before the store does any work.
+    existingIdIn(path);
+    const beforeRename = ({ header }: VerifiedBackup): void => assertReplaceable(path, header);
+    return (await saveToFile(bytes, path, { signal, beforeRename })).info;
   } catch (cause) {
     if (signal?.aborted) throw interrupted('the backup was aborted', signal);
     if (cause instanceof ConclaveError) throw cause;
     const message = `cannot write the backup to ${isPath ? destination : 'the stream'}`;
     throw new ConclaveError('OUTPUT', `${message}: ${messageOf(cause)}`, { cause });
   }
+}
+
+/** Throws unless the file is missing, empty, a backup of the same store, or a backup without an id. */
+function assertReplaceable(path: string, header: BackupHeader): void {
+  const id = existingIdIn(path);
+  if (id === undefined || id === idOf(header)) return;
+  throw new Error(
+    'it is the backup of another store, or of this store before a restore or recovery; check ' +
+      `that the right store is running, and then ${KEEP_FILE}`,
+  );
+}
+
+/** The id of the store whose backup is at `path`, if any. Throws if the file has other data. */
+function existingIdIn(path: string): string | undefined {
+  if (!statSync(path, { throwIfNoEntry: false })?.size) return undefined;
+  try {
+    const header = firstHeaderOf(path);
+    if (header !== undefined) return idOf(header);
+  } catch (cause) {
+    throw new Error(`${messageOf(cause)}; ${KEEP_FILE}`, { cause });
+  }
+  throw new Error(`it exists, and is not a backup that this release can read; ${KEEP_FILE}`);
+}
+
+function firstHeaderOf(path: string): BackupHeader | undefined {
+  const reader = new BackupReader(path);
+  try {
+    return reader.firstHeader();
+  } finally {
+    reader.close();
+  }
+}
+
+function idOf({ cluster, store }: BackupHeader): string | undefined {
+  return cluster ?? store;
 }
 
 async function saveToStream(

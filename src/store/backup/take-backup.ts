@@ -44,7 +44,10 @@ const BACKOFF_MS = 100;
 
 /** The groups of a store, as a backup needs them. */
 export interface BackupSubject {
-  readonly description: Pick<BackupHeader, 'content' | 'shards' | 'isSharded' | 'cluster'>;
+  readonly description: Pick<
+    BackupHeader,
+    'content' | 'shards' | 'isSharded' | 'cluster' | 'store'
+  >;
   /** The newest cluster version whose formats a capture can have. */
   clusterVersion(): number;
   isClosed(): boolean;

@@ -6,8 +6,14 @@ import { gzipSync } from 'node:zlib';
 import { test } from 'tap';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
-import { BackupEncoder, BackupReader, verifyFile } from '../../../src/store/backup/backup-file.js';
+import {
+  BackupEncoder,
+  BackupReader,
+  type BackupStream,
+  verifyFile,
+} from '../../../src/store/backup/backup-file.js';
 import { restore, verifyBackup } from '../../../src/store/backup/restore.js';
+import { saveBackup } from '../../../src/store/backup/save-backup.js';
 
 const WATERMARKS = { unixMicros: 0, lagMicros: 0, versionFloor: 0 };
 const HEADER = { content: 'kv', isSharded: true, createdMs: 0, ...WATERMARKS };
@@ -145,4 +151,38 @@ test('restore: it warns if the clock is behind the time of the backup', async (t
   const warnings = t.capture(process, 'emitWarning');
   await restore({ from, dataDir: join(t.testdir(), 'data') });
   t.match(warnings.args(), [[/clock .* is behind .*2200-01-01/, { code: 'CONCLAVE_CLOCK' }]]);
+});
+
+test('backup: it replaces only an empty file, or a backup with its id or with none', async (t) => {
+  async function* backupOf(ids: object, version = CLUSTER_VERSION): BackupStream {
+    const encoder = new BackupEncoder();
+    yield encoder.begin({ ...HEADER, shards: 0, ...ids }, version);
+    return yield* encoder.end();
+  }
+  const bytesOf = async (ids: object, version?: number) => {
+    return Buffer.concat(await Readable.from(backupOf(ids, version)).toArray());
+  };
+  const [a, cluster] = [{ store: 'a' }, { cluster: 'c' }];
+  const folder = t.testdir();
+  const path = join(folder, 'file');
+  for (const [existing, ids, refusal] of [
+    [Buffer.of(), a, undefined],
+    [await bytesOf({}, 6), a, undefined],
+    [await bytesOf(a), a, undefined],
+    [(await bytesOf(a)).subarray(0, -1), a, undefined],
+    [await bytesOf(cluster, 6), cluster, undefined],
+    [await bytesOf(a), { store: 'b' }, /backup of another store/],
+    [await bytesOf(a), {}, /backup of another store/],
+    [await bytesOf(cluster, 6), a, /backup of another store/],
+    [await bytesOf({}, CLUSTER_VERSION + 1), a, /not a backup that this release can read/],
+    [(await bytesOf(a)).subarray(0, 30), a, /not a backup/],
+    [gzipSync(await bytesOf(a)), a, /not a backup/],
+    [Buffer.from('notes'), a, /not a backup.*choose another name/],
+  ] as const) {
+    writeFileSync(path, existing);
+    const saved = saveBackup(backupOf(ids), path);
+    await (refusal ? t.rejects(saved, { code: 'OUTPUT', message: refusal }) : saved);
+    t.ok(readFileSync(path).equals(refusal ? existing : await bytesOf(ids)));
+    t.same(readdirSync(folder), ['file']);
+  }
 });

@@ -167,6 +167,8 @@ test('restore: versions also grow after a restore on a machine with a fast clock
       }
       const [started, next] = await start({ dataDir, replicas: 1 });
       await using store = started;
+      // A restored store has a new id, so it cannot replace the backup that it comes from.
+      rmSync(from, { force: true });
       await store.backup(from);
       t.ok((await next()) > highest, `${name}, clock: ${clock}`);
       for (const _ of range(10)) highest = await next();
@@ -347,4 +349,23 @@ test('backup: it names the replicas that are down if a group has no majority', a
     code: 'TIMEOUT',
     message: /no majority without n1, n2/,
   });
+});
+
+test("backup: a single server replaces its own backup, and no other store's", async (t) => {
+  const root = t.testdir();
+  const path = join(root, 'backup');
+  const backUp = async (storage: object): Promise<void> => {
+    await using store = await startStore({ replicas: 1, fsync: false, ...storage });
+    await store.backup(path);
+  };
+  const [dataDir, other] = [join(root, 'data'), join(root, 'other')];
+  await backUp({ dataDir });
+  await t.resolves(backUp({ dataDir }), 'the id outlasts a restart');
+  await t.resolves(recover({ dataDir, output: path }));
+  const refusal = { code: 'OUTPUT', message: /backup of another store/ };
+  await t.rejects(backUp({ dataDir: other }), refusal);
+  await t.rejects(recover({ dataDir: other, output: path }), refusal);
+  await t.rejects(backUp({ memory: true }), refusal);
+  writeFileSync(join(dataDir, 'store-id.json'), 'corrupt');
+  await t.rejects(backUp({ dataDir }), refusal, 'a lost id does not prevent the start');
 });
