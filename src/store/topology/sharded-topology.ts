@@ -248,11 +248,6 @@ export class ShardedTopology implements Topology {
   /** Resolves when the replicas that are being stopped or retired have ended. Never rejects. */
   readonly stopped = (): Promise<unknown> => Promise.all(this.#stopping);
 
-  /** Whether this server listens for other servers without asking for their certificates. */
-  get hasUnprotectedPort(): boolean {
-    return this.member !== undefined && this.member.certs === undefined;
-  }
-
   /** The running groups, including those that have not joined yet. */
   get groups(): readonly GroupLayout[] {
     return this.#layout.groups;

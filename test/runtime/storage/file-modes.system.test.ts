@@ -8,6 +8,7 @@ import { startServer } from '../../../src/services/redis/index.js';
 import { pathsBelow } from '../../paths-below.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
+import { makeCertificates } from '../tls/fixtures.js';
 
 file.setTimeout(0);
 process.umask(0o022);
@@ -19,7 +20,9 @@ for (const kind of ['new', 'empty']) {
     const dataDir = join(t.testdir(), 'data');
     if (kind === 'empty') mkdirSync(dataDir);
     const [peerPort = 0] = await freePorts(1);
-    const how = kind === 'new' ? { fsync: false } : { join: [`127.0.0.1:${peerPort}`], peerPort };
+    const { server: certs } = await makeCertificates(join(t.testdirName, 'certs'));
+    const member = { join: [`127.0.0.1:${peerPort}`], peerPort, certs };
+    const how = kind === 'new' ? { fsync: false } : member;
     const server = await startServer({ dataDir, replicas: 1, port: 0, password: 'pw', ...how });
     t.teardown(() => server.close());
     const client = new WireClient(server.port);

@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { test } from 'tap';
 import { createMachine } from 'xstate';
 import {
@@ -102,4 +103,11 @@ test('options: an unknown name or an invalid value is refused', (t) => {
     'the index of Array.map',
   );
   t.end();
+});
+
+test('options: a password with join needs certs', async (t) => {
+  const dataDir = t.testdir();
+  const started = startServer({ dataDir, port: 0, password: 'secret', join: ['127.0.0.1:1'] });
+  await t.rejects(started, { code: 'USAGE', message: /^a password with --join needs --certs/ });
+  t.same(readdirSync(dataDir), []);
 });

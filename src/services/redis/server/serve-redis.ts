@@ -85,7 +85,7 @@ export interface RedisServerOptions extends Omit<ShardedOptions, 'diskSpace'>, J
    * master's name in that list. Default: `conclave` and `mymaster`.
    */
   readonly sentinelNames?: readonly string[];
-  /** The password that clients must send with `AUTH`. Default: none. */
+  /** The password that clients must send with `AUTH`. With `join`, it needs `certs`. Default: none. */
   readonly password?: string;
   /** Serves clients over TLS only. `true` uses the certificate in `certs`. Default: false. */
   readonly tls?: boolean | RedisTlsOptions;
@@ -138,9 +138,6 @@ const CONTENT = {
   module: new URL('../redis-replica.js', import.meta.url),
   warnsAs: PORT_THREAD_NAME,
 };
-const OPEN_PEER_PORT =
-  'the password does not protect the peer port: without --certs, any user of this machine can ' +
-  'join the cluster and read its data';
 const CLEAR_TEXT =
   'the password and all data cross the network in clear text: pass --tls, unless the network or ' +
   'a proxy encrypts them';
@@ -171,6 +168,12 @@ export async function startServer(options: RedisServerOptions = {}): Promise<Red
   }
   const sentinelNames = masterNamesOf(options.sentinelNames);
   if (password === '') throw usage('a password must not be empty');
+  if (password !== undefined && join !== undefined && options.certs === undefined) {
+    throw usage(
+      'a password with --join needs --certs: without certificates, any process on this machine ' +
+        "can join the cluster and read its data; create them with 'conclave cert'",
+    );
+  }
   if (dataDir !== undefined) assertLayout(dataDir, { groups: options.groups, replicas, shards });
   await assertFree(host, options.port ?? DEFAULT_PORT);
   announcedAs(options.announce, host, undefined);
@@ -237,7 +240,6 @@ export class RedisServer extends StoreHandle {
     this.#store = store;
     this.#options = options;
     const warn = (message: string): void => replicas.warn(PORT_THREAD_NAME, message);
-    if (password !== undefined && store.topology.hasUnprotectedPort) warn(OPEN_PEER_PORT);
     if (!isLoopback(host) && tlsFiles === undefined) warn(CLEAR_TEXT);
     const adminToken = password === undefined ? undefined : tryAdminToken(dataDir, warn);
     const admin = new ServerAdmin(store, (gid) => this.#openFor(gid));
