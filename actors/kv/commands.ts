@@ -23,6 +23,11 @@ export const LEAVE = 10;
 /** Like APPEND and FETCH_APPEND, with a limit on the value's size. They need cluster version 4. */
 export const LIMITED_APPEND = 11;
 export const LIMITED_FETCH_APPEND = 12;
+/**
+ * From this command on, the shard never repeats the version of a deleted key. Only a leader proposes
+ * it, with an empty key. It needs cluster version 7.
+ */
+export const UNIQUE_VERSIONS = 13;
 export const GET = 16;
 export const HOLDER = 17;
 
@@ -96,6 +101,10 @@ export function encodePutIf(key: string, value: Bytes, version: number): Bytes {
 
 export function encodeDelete(key: string): Bytes {
   return keyed(DELETE, key, 0).finish();
+}
+
+export function encodeUniqueVersions(): Bytes {
+  return keyed(UNIQUE_VERSIONS, '', 0).finish();
 }
 
 export function encodeGet(key: string): Bytes {

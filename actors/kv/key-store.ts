@@ -25,8 +25,14 @@ export class KeyStore {
   /** Other classes only read the table. */
   readonly items = new ItemTable();
   log = new ChangeLog();
-  /** The versions of a new key start above this number. A restore from a backup raises it. */
+  /**
+   * The versions of a new key start above this number. A restore from a backup raises it, and with
+   * `hasUniqueVersions` so does each deletion. One number serves all keys, so a deleted key leaves
+   * nothing behind.
+   */
   versionFloor = 0;
+  /** Set by the command `UNIQUE_VERSIONS`. Earlier entries reuse the versions of deleted keys. */
+  hasUniqueVersions = false;
   /** Undefined until `startRevisions`. */
   revisions: RevisionCounter | undefined;
   /** Undefined until a watcher asks for transactions. */
@@ -117,6 +123,7 @@ export class KeyStore {
   delete(key: string): boolean {
     const item = this.items.get(key);
     if (item === undefined) return false;
+    if (this.hasUniqueVersions) this.versionFloor = Math.max(this.versionFloor, item.version);
     this.#deadlines.remove(item.deadline);
     this.log.values?.beforeReplace(key, this.#timeMicros);
     this.items.delete(key);

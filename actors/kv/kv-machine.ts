@@ -20,6 +20,7 @@ import {
   DELETE,
   encodePut,
   encodeShortageResult,
+  encodeUniqueVersions,
   FETCH_APPEND,
   GET,
   HELD,
@@ -37,6 +38,7 @@ import {
   QUEUED,
   RELEASE,
   RENEW,
+  UNIQUE_VERSIONS,
   VALUE_TOO_LARGE,
   WAIT,
   WRONG_VERSION,
@@ -71,6 +73,8 @@ const CHUNK_BYTES = limit('kv.chunkBytes', 64 * 1024, [4, 256]);
  */
 const EXPIRIES_PER_ENTRY = limit('kv.expiriesPerEntry', 1024, [1, 2]);
 const EXPIRIES_PER_COMMAND = 2;
+/** The first cluster version with the command `UNIQUE_VERSIONS`. */
+const UNIQUE_VERSIONS_FROM = 7;
 
 const DONE = Uint8Array.of(OK);
 const MISSING = Uint8Array.of(NO_KEY);
@@ -107,6 +111,8 @@ export class KvMachine implements StateMachine {
   }
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+    // The rule changes before the sweep, so that it covers the keys that the sweep deletes.
+    if (command[0] === UNIQUE_VERSIONS) this.#keys.hasUniqueVersions = true;
     this.#keys.sweep(context, EXPIRIES_PER_COMMAND);
     this.#locks.sweep(context.timeMicros);
     try {
@@ -176,11 +182,17 @@ export class KvMachine implements StateMachine {
     return writeSnapshot(this.#keys, this.#locks, this.#snapshotSizes, history);
   }
 
-  upgradeCommands(): readonly Uint8Array[] {
+  upgradeCommands(clusterVersion: number): readonly Uint8Array[] {
+    const commands: Uint8Array[] = [];
+    if (!this.#keys.hasUniqueVersions && clusterVersion >= UNIQUE_VERSIONS_FROM) {
+      commands.push(encodeUniqueVersions());
+    }
     const { id, values } = this.#keys.log;
-    if (id === 0 || values !== undefined) return [];
-    const start = { history: 0, historyBytes: 0, prefixes: [], needsIndex: false };
-    return [encodeOperation({ type: 'startWatch', ...start })];
+    if (id !== 0 && values === undefined) {
+      const start = { history: 0, historyBytes: 0, prefixes: [], needsIndex: false };
+      commands.push(encodeOperation({ type: 'startWatch', ...start }));
+    }
+    return commands;
   }
 
   withoutRefusedData(command: Uint8Array): Uint8Array {
@@ -249,6 +261,8 @@ export class KvMachine implements StateMachine {
         return this.#wait(key, reader, context);
       case LEAVE:
         this.#locks.leave(key, stringOf(reader.bytes()), context.timeMicros);
+        return DONE;
+      case UNIQUE_VERSIONS:
         return DONE;
       default:
         return UNKNOWN;

@@ -19,7 +19,7 @@ import { INDEX_STATE, TransactionIndex } from './transaction-index.js';
 const SNAPSHOT_VERSION = 1;
 /** Version 1, followed by the locks' queues. */
 const SNAPSHOT_VERSION_WAITERS = 2;
-/** Only in a store that was restored from a backup. The version floor and a snapshot follow. */
+/** The version floor, if it is above 0, and a snapshot follow. */
 const VERSION_FLOOR = 3;
 /** The counter, the head of the change log and a snapshot follow. Its items have more fields. */
 const REVISIONS = 4;
@@ -27,6 +27,8 @@ const REVISIONS = 4;
 const TRANSACTIONS = 5;
 /** The head of `LoggedValues` follows, and then one of the two above. It needs version 5 too. */
 const LOGGED_VALUES = 6;
+/** The first byte if the shard has `hasUniqueVersions`. It needs cluster version 7. */
+const UNIQUE_VERSIONS = 7;
 
 export interface SnapshotSizes {
   /** The largest state that is snapshotted in one piece, rather than in chunks; default 512 KiB. */
@@ -53,6 +55,7 @@ export function writeSnapshot(
   { log, transactions }: History = keys,
 ): Uint8Array | Iterable<Uint8Array> {
   const writer = new ByteWriter(4096);
+  if (keys.hasUniqueVersions) writer.u8(UNIQUE_VERSIONS);
   if (keys.versionFloor > 0) writer.u8(VERSION_FLOOR).number(keys.versionFloor);
   const values = log.values?.freeze() ?? [];
   if (log.values !== undefined) {
@@ -105,6 +108,8 @@ export function restoreSnapshot(keys: KeyStore, locks: Locks): RestoreSink {
   let valuesLeft = 0;
   const readHead = (reader: ByteReader): number => {
     let tag = reader.u8();
+    keys.hasUniqueVersions = tag === UNIQUE_VERSIONS;
+    if (tag === UNIQUE_VERSIONS) tag = reader.u8();
     keys.versionFloor = tag === VERSION_FLOOR ? reader.count() : 0;
     if (tag === VERSION_FLOOR) tag = reader.u8();
     const values = tag === LOGGED_VALUES ? VALUES_HEAD.read(reader) : undefined;

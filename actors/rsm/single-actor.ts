@@ -3,6 +3,7 @@
  * is in memory only and is lost when the actor ends. It takes the time from its own clock.
  */
 import { type Asked, singleMachine } from '../../machines/rsm/single.js';
+import { CLUSTER_VERSION } from '../cluster-version.js';
 import { MalformedMessage } from '../codec/fields.js';
 import { type ActorDefinition, defineActor } from '../define-actor.js';
 import type { ActorPorts, Envelope, LoggerPort, RouterPort } from '../ports.js';
@@ -23,6 +24,10 @@ export function singlePorts(
   machine: StateMachine,
   options: { readonly sessionTtlMicros: number; readonly epochMicros: number },
 ): Pick<SinglePorts, 'state' | 'epochMicros'> {
+  // There is no leader to propose these commands, and no older replica to wait for.
+  for (const command of machine.upgradeCommands?.(CLUSTER_VERSION) ?? []) {
+    machine.apply(command, { index: 0, timeMicros: 0 });
+  }
   const state = new Replicated(machine, new Sessions(options.sessionTtlMicros));
   return { state, epochMicros: options.epochMicros };
 }

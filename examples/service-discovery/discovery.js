@@ -3,7 +3,7 @@ import { EventEmitter, once } from 'node:events';
 
 /**
  * Publishes an instance's address until the result is closed. If the process dies, the address
- * disappears after `ttlMs`. The result's `signal` aborts if the key could not be renewed in time.
+ * disappears after `ttlMs`. After an outage of the store, the clerk publishes it again.
  */
 export function register(clerk, service, id, address, ttlMs = 5000) {
   return clerk.keepAlive(`services/${service}/${id}`, address, { ttlMs });

@@ -28,11 +28,10 @@ await once(server.listen(0, '127.0.0.1'), 'listening');
 const address = `http://127.0.0.1:${server.address().port}`;
 for (;;) {
   try {
-    const { signal } = await register(clerk, 'web', id, address);
-    if (!signal.aborted) await once(signal, 'abort');
+    await register(clerk, 'web', id, address); // the clerk restores the key after an outage
+    break;
   } catch (error) {
-    // During an outage, the key can expire before its registration is confirmed.
+    // During an outage, the key can expire before its first registration is confirmed.
     if (error.code !== 'TIMEOUT') throw error;
   }
-  console.error(`${id} lost its registration, and registers again`);
 }

@@ -181,7 +181,7 @@ export class Clerk {
     return this.#read('getBytes', key, options, (result) => decodeGot(result)?.value ?? null);
   }
 
-  /** Reads a value and its version, which is the number of writes since the key was created. */
+  /** Reads a value and its version, which increases by 1 with each write and never repeats. */
   getVersioned(
     key: string,
     options?: RequestOptions,
@@ -224,8 +224,8 @@ export class Clerk {
   }
 
   /**
-   * Sets a value if the key has `version`. Version 0 requires that the key does not exist. Versions
-   * start again after a delete, so use `atomic` for a key that may be deleted.
+   * Sets a value if the key has `version`. Version 0 requires that the key does not exist. A key
+   * that was deleted and created again has a higher version.
    */
   putIf(
     key: string,
@@ -376,12 +376,12 @@ export class Clerk {
 
   /**
    * Puts a key with a TTL, and renews it until the result, the clerk or the store is closed. With
-   * `ifMissing`, it resolves with undefined and writes nothing if the key exists. With `restore`,
-   * it puts the key again after an outage.
+   * `ifMissing`, it resolves with undefined and writes nothing if the key exists. Otherwise it
+   * also puts the key again after an outage, unless another client has written the key.
    *
    * @example
    * const me = await clerk.keepAlive('services/web/1', '10.0.0.1:80', { ttlMs: 5000 });
-   * me.signal.addEventListener('abort', () => console.log('no longer registered'));
+   * me.signal.addEventListener('abort', () => console.log('the key was not renewed'));
    * await me.close();
    */
   keepAlive(key: string, value: Value, options: ClaimOptions): Promise<KeptKey | undefined>;

@@ -7,14 +7,13 @@
 import { lockKey } from '../../../actors/kv/key-order.js';
 import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
 import { usage } from '../../runtime/support/errors.js';
-import type { EventLoop } from '../../runtime/support/event-loop.js';
 import { checkCallOptions, checkOptions } from '../../runtime/support/misspelt.js';
 import { type AsyncBody, awaited, runAsync, tryAsync } from '../../runtime/support/promises.js';
 import { REQUEST_OPTIONS, type RequestOptions } from '../../store/clients/base-client.js';
 import type { ContactOptions } from './entries/contact-monitor.js';
 import { byteStringOf } from './entries/keys.js';
 import type { Source } from './entries/query.js';
-import { msToRenewal, Renewer } from './entries/renewer.js';
+import { Renewer } from './entries/renewer.js';
 import type { Change } from './entries/watcher.js';
 import { leaseSignal } from './lease-signal.js';
 import { type HeldLock, Lock, type LockContext } from './lock.js';
@@ -41,31 +40,6 @@ export interface Leader {
 const TTL_MS = 5_000;
 
 /**
- * A leader's lock. Its renewals ignore the clerk's timeout, because the TTL already limits them.
- */
-class LeaderLock extends Lock {
-  readonly #loop: EventLoop;
-
-  constructor(name: string, context: LockContext) {
-    super(name, context);
-    this.#loop = context.runtime.loop;
-  }
-
-  protected override renewalMs(): undefined {
-    return undefined;
-  }
-
-  /** The TTL counts from the request, so a grant that arrives late is renewed before it is used. */
-  protected override granted(
-    held: HeldLock,
-    ttlMs: number,
-  ): Promise<HeldLock | undefined> | HeldLock {
-    const isFresh = msToRenewal(held.untilMs - this.#loop.elapsedMs(), ttlMs) > 0;
-    return isFresh ? held : held.renew().then((isHeld) => (isHeld ? held : undefined));
-  }
-}
-
-/**
  * A named leader election. Candidates become leader in the order in which they campaign.
  *
  * @example
@@ -78,7 +52,7 @@ export class Election {
   readonly #context: LockContext;
 
   constructor(name: string, context: LockContext) {
-    this.#lock = new LeaderLock(name, context);
+    this.#lock = new Lock(name, context, { isElection: true });
     this.#context = context;
   }
 

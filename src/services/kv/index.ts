@@ -44,7 +44,7 @@ export type { ContactOptions } from './entries/contact-monitor.js';
 export type { Entry, KeyListOptions, ReadValue, ValueOptions } from './entries/listing.js';
 export type { Change, WatchOptions } from './entries/watcher.js';
 export type { ClaimOptions, KeepAliveOptions, KeptKey } from './kept-key.js';
-export type { AcquireOptions, HeldLock, Lock } from './lock.js';
+export type { AcquireOptions, HeldLock, Lock, RenewingLock } from './lock.js';
 export { type KvServer, type KvServerOptions, startKvServer } from './start-kv-server.js';
 export {
   connectStore,

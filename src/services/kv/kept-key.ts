@@ -23,9 +23,9 @@ export interface KeepAliveOptions extends RequestOptions {
   /** The key is deleted this many milliseconds after its last renewal; default 5,000. */
   readonly ttlMs?: number | undefined;
   /**
-   * After an outage, puts the key again if it is missing, and resumes the renewals; default false.
-   * The result then has a new `signal` and the current `revision`. A deletion during the outage
-   * looks like an expiry, so it is undone too.
+   * After an outage, puts the key again if it is missing, and resumes the renewals; default true,
+   * but false with `ifMissing`. The result then has a new `signal` and the current `revision`. A
+   * deletion during the outage looks like an expiry, so it is undone too.
    */
   readonly restore?: boolean | undefined;
 }
@@ -74,7 +74,12 @@ export function* keepKey(
     signal: 0,
   });
   const { runtime, client } = context;
-  const { ttlMs = TTL_MS, ifMissing, restore = false, timeoutMs = context.timeoutMs } = options;
+  const {
+    ttlMs = TTL_MS,
+    ifMissing,
+    restore = !ifMissing,
+    timeoutMs = context.timeoutMs,
+  } = options;
   const signal = signalOf(options);
   const write = { key: checkedKey(key), ttlMicros: ttlMicrosOf(ttlMs) };
   const put = { ...write, value: bytesOf(value), keepsTtl: false };

@@ -1,7 +1,7 @@
 /**
  * A lock of the store. Each grant has a larger fencing token than the one before, and expires by
- * log time unless it is renewed. Callers of `acquire` get the lock in the order in which their
- * requests reach the store.
+ * log time unless it is renewed. A lock without `ttlMs` renews itself in the background. Callers of
+ * `acquire` get the lock in the order in which their requests reach the store.
  */
 import {
   decodeHolder,
@@ -13,19 +13,34 @@ import {
 } from '../../../actors/kv/commands.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { hasCode } from '../../runtime/support/errors.js';
-import { BOOLEAN, checkOptions, NUMBER, STRING } from '../../runtime/support/misspelt.js';
+import {
+  BOOLEAN,
+  checkCallOptions,
+  checkOptions,
+  NUMBER,
+  STRING,
+} from '../../runtime/support/misspelt.js';
 import { tryAsync } from '../../runtime/support/promises.js';
-import { type BaseClient, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
+import {
+  type BaseClient,
+  limitsOf,
+  REQUEST_OPTIONS,
+  type RequestOptions,
+} from '../../store/clients/base-client.js';
 import { ttlMicrosOf } from './arguments.js';
 import type { ClerkRuntime } from './clerk-runtime.js';
-import { GUARANTEED_SHARE } from './entries/renewer.js';
+import { GUARANTEED_SHARE, msToRenewal, Renewer } from './entries/renewer.js';
 import type { OpenWatch } from './entries/watcher.js';
+import { leaseSignal } from './lease-signal.js';
 import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
 /** The options of `Lock.acquire` and `Lock.tryAcquire`. */
 export interface AcquireOptions {
-  /** The lock expires after this many milliseconds unless it is renewed; default 10,000. */
+  /**
+   * The lock expires after this many milliseconds unless the holder renews it; default: the lock
+   * renews itself, and expires 10 s after its holder has stopped.
+   */
   readonly ttlMs?: number;
   /** Rejects with `TIMEOUT` if the lock is not granted in time; by default `acquire` waits. */
   readonly timeoutMs?: number;
@@ -59,6 +74,18 @@ export interface HeldLock {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+/** A lock that was acquired without `ttlMs`. The clerk renews it until it is released or lost. */
+export interface RenewingLock extends HeldLock {
+  /**
+   * Aborted when the renewals end: on release, on close, or before the lock can expire because the
+   * store has not confirmed a renewal. The signal checks the clock whenever its state is read.
+   */
+  readonly signal: AbortSignal;
+}
+
+/** The options of a lock that renews itself. */
+type RenewingOptions = Omit<AcquireOptions, 'ttlMs'> & { readonly ttlMs?: undefined };
+
 /** The services that a clerk provides to its locks. */
 export interface LockContext {
   /** The clerk's client for this lock. Its requests reject once the clerk closes. */
@@ -77,6 +104,14 @@ export interface LockContext {
   readonly timeoutMs?: number | undefined;
 }
 
+interface GrantTerms {
+  readonly ttlMs: number;
+  readonly releaseOnClose: boolean;
+  /** The default timeout of a renewal, or undefined for none. */
+  readonly renewalMs: number | undefined;
+}
+
+/** The TTL of a lock that renews itself. */
 const TTL_MS = 10_000;
 const OPTIONS = { ttlMs: 0, timeoutMs: NUMBER, signal: 0, owner: STRING, releaseOnClose: BOOLEAN };
 
@@ -84,7 +119,8 @@ const OPTIONS = { ttlMs: 0, timeoutMs: NUMBER, signal: 0, owner: STRING, release
  * A named lock with a TTL, fencing tokens and a first-come, first-served queue.
  *
  * @example
- * const held = await clerk.lock('job').acquire({ ttlMs: 5000 });
+ * const held = await clerk.lock('job').acquire();
+ * held.signal.addEventListener('abort', () => console.log('no longer held'));
  * console.log(held.token); // pass it to the resource that the lock protects
  * await held.release();
  */
@@ -92,20 +128,27 @@ export class Lock {
   readonly name: string;
   readonly #context: LockContext;
   readonly #owner: string;
+  /** An election renews each grant of its lock in the background, whatever the TTL is. */
+  readonly #isElection: boolean;
 
-  constructor(name: string, context: LockContext) {
+  constructor(name: string, context: LockContext, { isElection = false } = {}) {
+    this.#isElection = isElection;
     this.name = name;
     this.#context = context;
     this.#owner = context.runtime.randomUUID();
   }
 
   /** Waits in the lock's queue, and takes the lock when it is the caller's turn. */
-  acquire(options: AcquireOptions = {}): Promise<HeldLock> {
+  acquire(options?: RenewingOptions): Promise<RenewingLock>;
+  acquire(options: AcquireOptions): Promise<HeldLock>;
+  acquire(options: AcquireOptions | RenewingOptions = {}): Promise<HeldLock> {
     return this.#try(() => this.#attempt(options, true, options.timeoutMs) as Promise<HeldLock>);
   }
 
   /** Takes the lock if it has no holder and no waiter. */
-  tryAcquire(options: AcquireOptions = {}): Promise<HeldLock | undefined> {
+  tryAcquire(options?: RenewingOptions): Promise<RenewingLock | undefined>;
+  tryAcquire(options: AcquireOptions): Promise<HeldLock | undefined>;
+  tryAcquire(options: AcquireOptions | RenewingOptions = {}): Promise<HeldLock | undefined> {
     return this.#try(() => {
       const own = options.timeoutMs;
       const timeoutMs = own === undefined ? this.#context.timeoutMs : Math.max(ANSWER_MS_MIN, own);
@@ -122,25 +165,23 @@ export class Lock {
     });
   }
 
-  /** The timeout of a renewal, or undefined for none. */
-  protected renewalMs(): number | undefined {
-    return this.#context.timeoutMs;
-  }
-
-  /** Called with each grant. Returns the caller's result, or undefined if the lock is lost. */
-  protected granted(held: HeldLock, _ttlMs: number): Promise<HeldLock | undefined> | HeldLock {
-    return held;
-  }
-
   #try<T>(start: () => Promise<T>): Promise<T> {
     return tryAsync(this.#context.runtime.Promise, start);
   }
 
-  #attempt(options: AcquireOptions, isWaiting: boolean, timeoutMs = Number.POSITIVE_INFINITY) {
+  #attempt(
+    options: AcquireOptions | RenewingOptions,
+    isWaiting: boolean,
+    timeoutMs = Number.POSITIVE_INFINITY,
+  ) {
     checkOptions('a lock', options, OPTIONS);
     const { ttlMs = TTL_MS, owner = this.#owner, releaseOnClose = true } = options;
     const { storeClient: client, session, runtime } = this.#context;
-    return new LockAttempt({
+    const renewsItself = options.ttlMs === undefined;
+    const isRenewed = renewsItself || this.#isElection;
+    // Renewals in the background ignore the clerk's timeout, because the TTL already limits them.
+    const renewalMs = isRenewed ? undefined : this.#context.timeoutMs;
+    const { result } = new LockAttempt({
       name: this.name,
       owner,
       ttlMicros: ttlMicrosOf(ttlMs),
@@ -153,13 +194,18 @@ export class Lock {
       assertCapacity: this.#context.assertCapacity,
       hold: (token, askedMs) => {
         const endMs = askedMs + GUARANTEED_SHARE * ttlMs;
-        return this.granted(this.#held(token, endMs, ttlMs, releaseOnClose), ttlMs);
+        const held = this.#held(token, endMs, { ttlMs, releaseOnClose, renewalMs });
+        // The TTL counts from the request, so a grant that arrives late is renewed before its use.
+        if (!isRenewed || msToRenewal(held.untilMs - runtime.loop.elapsedMs(), ttlMs) > 0)
+          return held;
+        return held.renew().then((isHeld) => (isHeld ? held : undefined));
       },
-    }).result;
+    });
+    return renewsItself ? result.then((held) => held && renewing(held, this.#context)) : result;
   }
 
   /** `endMs` is a value of `ClerkRuntime.elapsedMs`. */
-  #held(token: number, endMs: number, ttlMs: number, releaseOnClose: boolean): HeldLock {
+  #held(token: number, endMs: number, { ttlMs, releaseOnClose, renewalMs }: GrantTerms): HeldLock {
     const { client, storeClient, session, runtime, timeoutMs } = this.#context;
     const release = encodeRelease(this.name, token);
     let isReleased = false;
@@ -173,7 +219,7 @@ export class Lock {
         this.#try(() => {
           const askedMs = runtime.elapsedMs();
           const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
-          const limits = limitsOf('renew', options, this.renewalMs());
+          const limits = limitsOf('renew', options, renewalMs);
           // A duplicate only extends the lock, and a `plain` command overtakes queued writes.
           return client.result('plain', command, decodeWasHeld, ...limits).then((isHeld) => {
             const renewedMs = askedMs + GUARANTEED_SHARE * nextMs;
@@ -213,4 +259,48 @@ export class Lock {
     session.add(claim);
     return held;
   }
+}
+
+/**
+ * Starts renewing a grant. If the renewals end early, the lock is left to expire. A release would
+ * let the next holder in while this one may still rely on `untilMs`.
+ */
+function renewing(held: HeldLock, { runtime, client, timeoutMs }: LockContext): RenewingLock {
+  const { loop } = runtime;
+  const remainingMs = (): number => held.untilMs - loop.elapsedMs();
+  const renew = (done: (isHeld: boolean) => void): void => {
+    void held.renew().then(done, () => done(false));
+  };
+  const renewer = new Renewer({ subject: 'it', ttlMs: TTL_MS, remainingMs, renew }, loop);
+  const signal = leaseSignal(renewer, `the lock '${held.lock}' is no longer held`, runtime, client);
+  return {
+    lock: held.lock,
+    token: held.token,
+    signal,
+    get untilMs() {
+      return held.untilMs;
+    },
+    renew: (ttlMs, options) =>
+      tryAsync(runtime.Promise, () => {
+        const [limitMs, abort] = limitsOf('renew', options, timeoutMs);
+        const limits = { signal: abort, ...(limitMs !== undefined && { timeoutMs: limitMs }) };
+        return held.renew(ttlMs, limits).then((isHeld) => {
+          if (!isHeld) renewer.end('it was lost');
+          return isHeld;
+        });
+      }),
+    release: (options) =>
+      tryAsync(runtime.Promise, () => {
+        checkCallOptions('release', options, REQUEST_OPTIONS);
+        renewer.end('it was released');
+        // The end of the renewals aborts `signal`, which must not abort the release too.
+        return held.release(
+          options?.signal === signal ? { ...options, signal: undefined } : options,
+        );
+      }),
+    [Symbol.asyncDispose]: () => {
+      renewer.end('it was released');
+      return held[Symbol.asyncDispose]();
+    },
+  };
 }

@@ -2,7 +2,7 @@
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import { ByteReader } from '../../../actors/codec/bytes.js';
 import { decode } from '../../../actors/codec/schema.js';
-import { ADDS_DATA, WAIT } from '../../../actors/kv/commands.js';
+import { ADDS_DATA, UNIQUE_VERSIONS, WAIT } from '../../../actors/kv/commands.js';
 import {
   addsData,
   ENTRY_OPERATION,
@@ -25,6 +25,7 @@ export const checkKvOperation: OperationCheck = (bytes, origin) => {
   if (isEntryOperation(bytes)) return checkEntryOperation(bytes, origin);
   const reader = new ByteReader(bytes);
   const operation = reader.u8();
+  ensure(operation !== UNIQUE_VERSIONS, 'a command that only a leader proposes');
   checkKey(reader.bytes(), origin);
   if (operation !== WAIT) return ADDS_DATA.includes(operation);
   ensure(reader.bytes().length <= TICKET_BYTES_MAX, 'a ticket that is too long');

@@ -106,7 +106,7 @@ async function loadScenario(url: string, path?: string): Promise<Scenario> {
   if (system !== undefined) return searchScenario(system, { locate, watched, onRejection });
   if (!isStateMachine(module)) return workflowOrScenario(module);
   wrapGlobals();
-  checkOptionsExports(module, MACHINE_EXPORTS);
+  refuseMisspeltExports(module, MACHINE_EXPORTS);
   const file = fileURLToPath(url);
   const copy = await copierOf(file, module);
   return replicatedScenario(() => {
@@ -190,7 +190,7 @@ async function copierOf(path: string, loaded: UserModule): Promise<() => UserMod
 function workflowOf(module: UserModule): Workflow | (() => Workflow) | undefined {
   const whole = module.whole((it) => typeof it === 'function' || isMachine(it) || 'machines' in it);
   if (typeof whole === 'function') return whole as () => Workflow;
-  checkOptionsExports(module, ['stubs', 'workload', 'invariant', 'finalCheck']);
+  refuseMisspeltExports(module, ['stubs', 'workload', 'invariant', 'finalCheck']);
   const fields = Object.keys(WORKFLOW_FIELDS).map((name) => [name, module.named(name)]);
   const exported = module.entries().filter(([name, it]) => name !== 'default' && isMachine(it));
   if (isMachine(whole) && exported.length === 0) exported.push([whole.id, whole]);
@@ -200,7 +200,7 @@ function workflowOf(module: UserModule): Workflow | (() => Workflow) | undefined
 }
 
 /** A misspelt check would never run, and every seed would pass. */
-function checkOptionsExports(module: UserModule, fields: readonly string[]): void {
+function refuseMisspeltExports(module: UserModule, fields: readonly string[]): void {
   for (const field of fields) {
     if (module.named(field) !== undefined) continue;
     const [name] = module.entries().find(([it]) => it !== field && isNear(it, field)) ?? [];

@@ -93,7 +93,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     "A watcher gets the store's state, then each change once, in shard order.",
   ],
   S121: ['lasting cursors', 'A cursor expires only if its changes no longer fit in the log.'],
-  S122: ['unique revisions', "A key's revision increases with each write, even after a delete."],
+  S122: ['unique revisions', "A key's revision and version never repeat, even after a delete."],
   S123: ['complete lists', 'A list is ordered, and has each key that exists throughout once.'],
   S124: ['conserved total', 'Transfers between accounts never change their total.'],
   S125: ['kept keys', "A kept key outlasts its owner's signal, and no former owner affects it."],

@@ -31,7 +31,7 @@ function resume(shard: ShardDriver, prefix: string, revision: number): string[] 
 }
 
 function upgrade(shard: ShardDriver): void {
-  for (const command of shard.machine.upgradeCommands()) shard.apply(command);
+  for (const command of shard.machine.upgradeCommands(6)) shard.apply(command);
 }
 
 const memoryOf = (shard: ShardDriver) => shard.machine.memoryUse().bufferBytes;
@@ -141,12 +141,12 @@ test('a deleted value is in no backup, and leaves even an idle shard after an ho
 
 test('a log of cluster version 4 keeps its format until a command converts it', async (t) => {
   const shard = new ShardDriver();
-  t.same(shard.machine.upgradeCommands(), [], 'there is no log yet');
+  t.same(shard.machine.upgradeCommands(6), [], 'there is no log yet');
   shard.apply({ type: 'start', history: 7, historyBytes: MIB });
   t.equal(shard.snapshot()[0], 4);
   upgrade(shard);
   t.equal(shard.snapshot()[0], 6);
-  t.same(shard.machine.upgradeCommands(), []);
+  t.same(shard.machine.upgradeCommands(6), []);
 });
 
 test('a converted log keeps large replaced values only for watched prefixes', async (t) => {

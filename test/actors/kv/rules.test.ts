@@ -218,7 +218,7 @@ test('a restore replaces the whole state, and rejects an invalid snapshot', asyn
   t.strictSame(store.snapshot(), empty);
   t.strictSame(store.machine.memoryUse(), new KvMachine().memoryUse());
   t.equal(store.machine.dueMicros(), undefined);
-  t.throws(() => store.machine.restore(empty.with(0, 7)), /unsupported snapshot version 7/);
+  t.throws(() => store.machine.restore(empty.with(0, 8)), /unsupported snapshot version 8/);
   t.throws(() => store.machine.restore(full.subarray(0, -1)));
 });
 

@@ -1,6 +1,11 @@
 /** The rules of a leader's service for pending requests and time entries. The test plays Raft. */
 import { test } from 'tap';
-import { encodeAcquire, encodeHolder, encodePut } from '../../../actors/kv/commands.js';
+import {
+  encodeAcquire,
+  encodeHolder,
+  encodePut,
+  encodeUniqueVersions,
+} from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { LogCache, unpackEntries } from '../../../actors/log-cache.js';
 import type { Envelope, Input } from '../../../actors/ports.js';
@@ -16,6 +21,7 @@ const HOUR = 3600 * SECOND;
 const TERM = 1;
 const PORTS = { logger: { log: () => {} }, timers: { set: () => {}, cancel: () => {} } };
 const PUT = encodePut('key', Uint8Array.of(1));
+const SWITCH = Buffer.from(encodeUniqueVersions());
 const DUE: Input = { type: 'timer', timer: 'due' };
 
 class Leader {
@@ -26,7 +32,7 @@ class Leader {
   readonly #completed: Input[] = [];
   readonly rsm: Rsm;
 
-  constructor(host: { work?: LeaderWork } = {}) {
+  constructor(host: { work?: LeaderWork; clusterVersion?: () => number } = {}) {
     this.rsm = new Rsm(new Replicated(new KvMachine(), new Sessions(HOUR)), DEFAULT_RSM_OPTIONS, {
       log: new LogCache(),
       complete: (port, event) => this.#completed.push({ type: 'completed', port, event }),
@@ -210,4 +216,16 @@ test('rsm leader: a read waits only for the expiries that were due when it arriv
   leader.write(encodeAcquire('lock', 'next', SECOND));
   leader.now += 2 * SECOND;
   t.strictSame(leader.turn().commit().takeAnswers(), ['done', 'done']);
+});
+
+test('a leader converts the state before the first write that its version allows', async (t) => {
+  let version = 6;
+  const leader = new Leader({ clusterVersion: () => version }).catchUp();
+  const switchAt = () => {
+    const commands = leader.write(PUT).admit();
+    return commands.findIndex((it) => SWITCH.equals(it.subarray(-SWITCH.length)));
+  };
+  t.equal(switchAt(), -1);
+  version = 7;
+  t.equal(switchAt(), 0);
 });

@@ -1,4 +1,5 @@
 import { t as file, test } from 'tap';
+import type { Clerk } from '../../../src/services/kv/clerk.js';
 import { startKvServer, startReplicated, startStore } from '../../../src/services/kv/index.js';
 import { until } from '../../until.js';
 
@@ -229,3 +230,26 @@ for (const shards of [undefined, 2]) {
     t.equal(await clerk.put('a', '2'), 2, 'it ends by itself');
   });
 }
+
+test('store: a stale putIf fails after a delete, from the first write on', async (t) => {
+  const dataDir = t.testdir();
+  const recreate = async (clerk: Clerk, key: string): Promise<void> => {
+    const writes = [clerk.put(key, 'old'), clerk.delete(key), clerk.put(key, 'new')] as const;
+    const [stale] = await Promise.all(writes);
+    t.same(await clerk.putIf(key, 'stale', stale), { ok: false, error: 'version' });
+  };
+  for (const start of [() => startKvServer(), () => startStore({ memory: true, replicas: 1 })]) {
+    await using store = await start();
+    await recreate(store.clerk(), 'k');
+  }
+  const options = { dataDir, groups: 2, shards: 2, replicas: 1, fsync: false };
+  await using store = await startStore(options);
+  await recreate(store.clerk(), 'k');
+  const version = await store.clerk().put('k', 'last');
+  await store.clerk().delete('k');
+  for (const gid of [1, 2]) await store.admin().move([0, 1], gid);
+  await store.admin().snapshot(2);
+  await store.close();
+  await using restarted = await startStore(options);
+  t.equal(await restarted.clerk().put('k', 'v'), version + 1, 'after a move and a restart');
+});

@@ -118,7 +118,8 @@ test('lock: failed attempts leave one pending request, and the next attempt gets
   const next = new Lock('a', store.context()).tryAcquire({ owner: 'next' });
   t.equal(store.sent.length, 1);
   await store.heal();
-  t.ok(await next);
+  await using held = await next;
+  t.ok(held);
   t.match(await new Lock('a', store.context()).holder(), { owner: 'next' });
 });
 
@@ -239,7 +240,7 @@ test('lock: a waiter that aborts or closes its clerk does not delay the next one
   await setImmediate();
   t.match(await last.lock('a').holder(), { owner: 'next' });
   t.ok(held.untilMs <= performance.now(), 'the closed holder does not count on its TTL');
-  await next;
+  await (await next).release();
 });
 
 test('lock: close releases a grant in flight, and keeps a lock on request', async (t) => {

@@ -94,7 +94,7 @@ async function checkClerk(t: Test, clerk: Clerk): Promise<void> {
     transaction: (options) => clerk.atomic(merged({ puts: [put] }, options)),
   };
   const reads = 'get getBytes getVersioned getEntry getEntries getTtl list watch holder leader';
-  const others = `${reads} close renewalMs granted`;
+  const others = `${reads} close`;
   checkListed(t, [clerk, lock, held, election, leadership], writes, others);
 
   await checkRefusals(t, writes);

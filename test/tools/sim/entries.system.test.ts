@@ -10,7 +10,7 @@ scaledTest(
   (t) => {
     checkSample(t, {
       seeds: 14,
-      sample: [1, 2, 10, 11],
+      sample: [1, 2, 6, 10, 11],
       run: (seed) => simulate({ scenario: 'entries', seed, durationMicros: 10_000_000 }),
       reached: ['entries.moves', ...(findScenario('entries').rareStates ?? [])],
     });

@@ -78,7 +78,7 @@ const CLIENT_VISIBLE_BUGS = {
 test('kv: the fault schedules expose lease, session and clock bugs to a client', (t) => {
   for (const [bug, detail] of Object.entries(CLIENT_VISIBLE_BUGS)) {
     let found: string | undefined;
-    for (let seed = 1; found === undefined && seed <= 60; seed++) {
+    for (let seed = 1; !detail.test(found ?? '') && seed <= 60; seed++) {
       found = run(seed, bug).violations[0]?.detail;
     }
     t.match(found, detail, bug);

@@ -1,6 +1,7 @@
 /**
- * The `versioned-kv` model: a value with a version that starts at 1 and increases by 1 with each
- * write. `put-if` writes only if the key has the expected version, where 0 means missing.
+ * The `versioned-kv` model: a value with a version that increases by 1 with each write. `put-if`
+ * writes only if the key has the expected version, where 0 means missing. A new key may start at any
+ * version above 0, because a store continues above the versions of the keys that it has deleted.
  *
  * Two errors of `put-if` reveal the state and are checked too. `version` means that the key existed
  * with a different version, which the result may include. `nokey` means that the key was missing
@@ -12,9 +13,15 @@ import { isStringOrNull, refuseOthers } from './validation.js';
 
 export interface Versioned {
   readonly value: string | null;
-  /** 0 if the key is missing. */
+  /** 0 if the key is missing, or `UNKNOWN`. */
   readonly version: number;
 }
+
+/**
+ * The version of a new key, if the result of its creation has none. It matches every version until
+ * the next write, because a read must not change the model's state.
+ */
+const UNKNOWN = -1;
 
 /** True for a `put-if` that failed with `version` or `nokey`, and so observed the state. */
 function isClaim({ op, result }: Operation): boolean {
@@ -32,6 +39,11 @@ function outcome(operation: Operation): Outcome {
   return isClaim(operation) ? 'happened' : outcomeOf(operation);
 }
 
+/** Whether the key can have the version that an operation has seen, if it has seen one. */
+function canHave(actual: number, seen: number | null | undefined): boolean {
+  return typeof seen !== 'number' || seen === actual || (actual === UNKNOWN && seen > 0);
+}
+
 function putIf(state: Versioned, operation: Operation): readonly [boolean, Versioned] {
   const { result } = operation;
   const expected = operation.version ?? 0;
@@ -39,21 +51,21 @@ function putIf(state: Versioned, operation: Operation): readonly [boolean, Versi
   if (isKept) {
     const isMissing = state.version === 0;
     const fits = result.error === 'nokey' ? isMissing : !isMissing;
-    const isRight = (reportedVersion(operation) ?? state.version) === state.version;
-    return [fits && isRight && state.version !== expected, state];
+    const reported = reportedVersion(operation);
+    const isRight = canHave(state.version, reported) && (reported ?? state.version) !== expected;
+    return [fits && isRight, state];
   }
-  const version = expected + 1;
-  const isAnswered = (result?.ok ?? false) && typeof result?.version === 'number';
-  const isRight = !isAnswered || result?.version === version;
-  return [state.version === expected && isRight, { value: operation.value as string, version }];
+  const next = expected === 0 ? UNKNOWN : expected + 1;
+  const answered = result?.ok ? result.version : undefined;
+  const isRight = canHave(state.version, expected) && canHave(next, answered);
+  return [isRight, { value: operation.value as string, version: answered ?? next }];
 }
 
 function step(state: Versioned, operation: Operation): readonly [boolean, Versioned] {
   if (operation.op === 'put-if') return putIf(state, operation);
   const { result } = operation;
   if (result === null) return [true, state];
-  const isRightVersion = typeof result.version !== 'number' || result.version === state.version;
-  return [(result.value ?? null) === state.value && isRightVersion, state];
+  return [(result.value ?? null) === state.value && canHave(state.version, result.version), state];
 }
 
 /**
@@ -91,6 +103,8 @@ export const versionedKv: Model<Versioned> = {
   phase: ({ version }) => version,
   pinnedTo,
   refuse: refuseOperation,
-  describe: ({ value, version }) =>
-    version === 0 ? 'missing' : `${JSON.stringify(value)}, version ${version}`,
+  describe: ({ value, version }) => {
+    if (version === 0) return 'missing';
+    return `${JSON.stringify(value)}, version ${version === UNKNOWN ? 'unknown' : version}`;
+  },
 };

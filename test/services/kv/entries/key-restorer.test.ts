@@ -1,9 +1,10 @@
-/** The option `restore` of `keepAlive`, with a clock and a network that the test controls. */
+/** Kept keys and locks that renew themselves, with a clock and a network that the test controls. */
 import { test } from 'tap';
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import { NOT_A_COMMAND } from '../../../../actors/kv/commands.js';
 import type { Done, Outcome, RequestKind } from '../../../../actors/rsm/requests.js';
 import { Clerk } from '../../../../src/services/kv/clerk.js';
+import type { RenewingLock } from '../../../../src/services/kv/lock.js';
 import { LockHub } from '../../../../src/services/kv/lock-session.js';
 import { THREAD_RUNTIME } from '../../../../src/services/kv/thread-runtime.js';
 import { BaseClient, type Pending } from '../../../../src/store/clients/base-client.js';
@@ -72,6 +73,14 @@ class TestStore extends BaseClient<Request> {
     this.loop.advance(ms);
   }
 
+  /** Like `pass`, but runs the callbacks of promises in between. */
+  async passSlowly(ms: number, blocked: readonly RequestKind[] = []): Promise<void> {
+    for (let left = ms; left > 0; left -= 500) {
+      this.pass(500, blocked);
+      await new Promise(setImmediate);
+    }
+  }
+
   #offer({ kind, bytes, end }: Request): void {
     if (this.blocked.includes(kind)) return;
     if (kind === 'once') this.putCount++;
@@ -82,7 +91,7 @@ class TestStore extends BaseClient<Request> {
 const OUTAGE = ['plain', 'once'] as const;
 const DELETE = { type: 'atomic', checks: [], puts: [], deletes: ['k'] } as const;
 
-async function start(options: object = { restore: true }) {
+async function start(options: object = {}) {
   const store = new TestStore();
   const value = Buffer.from('mine');
   const kept = await store.clerk.keepAlive('k', value, { ttlMs: 1000, ...options });
@@ -123,11 +132,18 @@ test('keepAlive: an abort during the wait for a spare still returns the held key
   t.equal(store.entry, undefined);
 });
 
-test('restore: it is off by default, and must be a boolean', async (t) => {
-  const { store } = await start({});
-  store.pass(3000, OUTAGE);
-  store.pass(5000);
-  t.equal(store.entry, undefined);
+test('restore: it is on by default, except with ifMissing, and must be a boolean', async (t) => {
+  for (const [options, isRestored] of [
+    [{ ifMissing: false }, true],
+    [{ restore: false }, false],
+    [{ ifMissing: true }, false],
+    [{ ifMissing: true, restore: true }, true],
+  ] as const) {
+    const { store } = await start(options);
+    store.pass(3000, OUTAGE);
+    store.pass(5000);
+    t.equal(store.entry !== undefined, isRestored, JSON.stringify(options));
+  }
   await t.rejects(start({ restore: 'no' }), { code: 'USAGE' });
 });
 
@@ -209,4 +225,62 @@ test('a kept key and any lock count as a lease until they end', async (t) => {
   t.ok(store.locks.hasLiveClaim);
   store.pass(2000);
   t.notOk(store.locks.hasLiveClaim);
+});
+
+const isHeld = async (store: TestStore): Promise<boolean> => {
+  const other = await store.clerk.lock('l').tryAcquire({ ttlMs: 1 });
+  await other?.release();
+  return other === undefined;
+};
+
+test('lock: without ttlMs, it is held until its holder releases it', async (t) => {
+  for (const method of ['acquire', 'tryAcquire'] as const) {
+    const store = new TestStore();
+    const held = (await store.clerk.lock('l')[method]()) as RenewingLock;
+    await store.passSlowly(30_000);
+    await store.passSlowly(4000, OUTAGE);
+    await store.passSlowly(1000);
+    t.same([await isHeld(store), held.signal.aborted], [true, false], method);
+    t.ok(held.untilMs > store.loop.elapsedMs());
+    t.ok(await held.release({ signal: held.signal }), 'its own signal does not abort the release');
+    t.same([await isHeld(store), held.signal.aborted], [false, true]);
+    t.equal(store.loop.timers.length, 1, "only the store's timer is left");
+  }
+});
+
+test('lock: with ttlMs, it expires unless its holder renews it', async (t) => {
+  const store = new TestStore();
+  await store.clerk.lock('l').acquire({ ttlMs: 10_000 });
+  await store.passSlowly(10_500);
+  t.equal(await isHeld(store), false);
+});
+
+test('lock: in an outage, its signal aborts first, and it then lasts until untilMs', async (t) => {
+  const store = new TestStore();
+  const held = await store.clerk.lock('l').acquire();
+  await store.passSlowly(8500, OUTAGE);
+  t.match(held.signal.reason, { message: /^the lock 'l' is no longer held: .* not renewed in/ });
+  await store.passSlowly(500);
+  t.equal(await isHeld(store), true, 'a late renewal does not release it under its holder');
+  await store.passSlowly(11_000);
+  t.same([await isHeld(store), held.untilMs < store.loop.elapsedMs()], [false, true]);
+});
+
+test('lock: a grant that has waited for longer than the TTL is renewed before its use', async (t) => {
+  const store = new TestStore();
+  store.pass(0, OUTAGE);
+  const acquired = store.clerk.lock('l').acquire();
+  await store.passSlowly(20_000, OUTAGE);
+  await store.passSlowly(500);
+  const held = await acquired;
+  await store.passSlowly(20_000);
+  t.same([await isHeld(store), held.signal.aborted], [true, false]);
+});
+
+test('lock: closing its clerk aborts its signal, and ends the renewals', async (t) => {
+  const store = new TestStore();
+  const held = await store.clerk.lock('l').acquire({ releaseOnClose: false });
+  await store.clerk.close();
+  t.match(held.signal.reason, { message: /its clerk was closed/ });
+  t.equal(store.loop.timers.length, 1);
 });

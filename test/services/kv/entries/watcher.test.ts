@@ -200,7 +200,7 @@ test('a watcher of an upgraded change log survives a replaced large value', asyn
     // This command starts a change log in the format of cluster version 4.
     store.shard.apply(encodeOperation({ type: 'start', history: 1, historyBytes: 8000 }));
     const watcher = watchUsers(store, 1)[0] as Watcher;
-    for (const it of store.shard.machine.upgradeCommands()) store.shard.apply(it);
+    for (const it of store.shard.machine.upgradeCommands(6)) store.shard.apply(it);
     for (let tick = 0; tick < 120; tick++) {
       store.tick();
       store.deliverAll();

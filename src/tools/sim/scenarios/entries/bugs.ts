@@ -1,4 +1,5 @@
 /** Injected bugs for the `entries` scenario. Each changes one production class or request. */
+import { RUNNING_VERSION_MIN } from '../../../../../actors/cluster-version.js';
 import { concatenate } from '../../../../../actors/codec/bytes.js';
 import { decode, encode } from '../../../../../actors/codec/schema.js';
 import { getOrAdd } from '../../../../../actors/get-or-add.js';
@@ -89,7 +90,7 @@ function hubWith(Feeds: typeof ShardFeeds): typeof WatchHub {
 }
 
 class RevisionReusingMachine extends KvMachine {
-  /** By key and version. */
+  /** By key, and by its version modulo 4. */
   readonly #revisions = new Map<string, number>();
 
   override read(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
@@ -98,7 +99,7 @@ class RevisionReusingMachine extends KvMachine {
     const page = decode(PAGE, result.subarray(1));
     const records = page.records.map((record) => {
       const got = record.type === 'entry' && super.read(encodeGet(record.key), context);
-      const id = `${record.key} ${got ? decodeGot(got)?.version : -record.revision}`;
+      const id = `${record.key} ${got ? (decodeGot(got)?.version ?? 0) % 4 : -record.revision}`;
       return { ...record, revision: getOrAdd(this.#revisions, id, () => record.revision) };
     });
     return concatenate([Uint8Array.of(OK), encode(PAGE, { ...page, records })]);
@@ -112,6 +113,15 @@ function currentRevision(machine: KvMachine, key: string): number {
 }
 
 export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
+  'versions-restart-after-delete': {
+    what: 'A key that is created again counts its versions from 1.',
+    caughtBy: ['S122'],
+    machine: class extends KvMachine {
+      override upgradeCommands(): readonly Uint8Array[] {
+        return super.upgradeCommands(RUNNING_VERSION_MIN);
+      }
+    },
+  },
   'watch-ignores-gaps': {
     what: 'A watcher uses a push although it has missed the previous one.',
     caughtBy: ['S120'],
@@ -171,7 +181,7 @@ export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
     machine: rewriting('startWatch', () => ({ historyBytes: 500 })),
   },
   'revisions-restart': {
-    what: 'A key that is deleted and created again gets its earlier revisions.',
+    what: 'A key gets one of its earlier revisions again.',
     caughtBy: ['S122'],
     machine: RevisionReusingMachine,
   },

@@ -143,7 +143,7 @@ export class KeyCalls {
     const result = put.value;
     if (result.ok) {
       world.writes.acknowledged(write, { version: result.version });
-      world.writes.acknowledged(write, { version: version + 1 });
+      if (version > 0) world.writes.acknowledged(write, { version: version + 1 });
     } else if (result.error !== 'maybe') {
       world.writes.refused(write);
       check(`the error '${result.error}' of putIf`, (entries) => {

@@ -35,10 +35,12 @@ export function* keepAlive(client: ClientProcess): Coroutine {
     (clerk.isClosed && (write.effect !== undefined || !write.isChecked)) ||
     (!result.ok && messageOf(result.error).includes('was put, but not renewed in time'));
   const ifMissing = random.bernoulli(1, 3);
+  // The checkers identify a write by its value, so the clerk must not put the value again.
+  const terms = { ttlMs, ifMissing, restore: false };
   const checkClaim = trackClaim(client, write);
   const result = yield* clerk.call(
     'keepAlive',
-    (it, options) => it.keepAlive(key, client.argumentOf(value), { ...options, ttlMs, ifMissing }),
+    (it, options) => it.keepAlive(key, client.argumentOf(value), { ...options, ...terms }),
     { isSpecial },
   );
   if (!result.ok) {

@@ -2,9 +2,16 @@
  * The store of the `entries` scenario: one group, or a controller and groups whose shards move.
  * Each replica has a production publisher, and reports its states to the timeline.
  */
+
 import { stringOf } from '../../../../../actors/codec/byte-strings.js';
 import { decode } from '../../../../../actors/codec/schema.js';
-import { decodeHolder, encodeHolder, OK } from '../../../../../actors/kv/commands.js';
+import {
+  decodeGot,
+  decodeHolder,
+  encodeGet,
+  encodeHolder,
+  OK,
+} from '../../../../../actors/kv/commands.js';
 import {
   ENTRY_OPERATION,
   type EntryOperation,
@@ -18,6 +25,7 @@ import { lockNameIn } from '../../../../../actors/kv/key-order.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { WatchPublisher } from '../../../../../actors/kv/watch-publisher.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
+import { keyTextOf } from '../../../../services/kv/entries/keys.js';
 import { PublishingWork } from '../../../../store/replicas/thread/publishing-work.js';
 import type { SimPorts } from '../../sim-ports.js';
 import type { Simulation } from '../../simulation.js';
@@ -114,6 +122,12 @@ function observedMachine(
     if (result?.[0] !== OK) return;
     const { history, revision, records } = decode(PAGE, result.subarray(1));
     const entries = new Map(records.map(writeOf).map((entry) => [entry.key, entry]));
+    for (const record of records) {
+      const write = writeOf(record);
+      if (timeline.keyVersionOf(write) !== undefined) continue;
+      const got = decodeGot(read(encodeGet(keyTextOf(record.key)), TIME_ZERO) as Uint8Array);
+      timeline.recordKeyVersion(write, got?.version ?? 0);
+    }
     const holder = decodeHolder(read(encodeHolder(LOCK), TIME_ZERO) as Uint8Array);
     if (holder !== null) {
       entries.set(LOCK_KEY, { key: LOCK_KEY, value: `${holder.token} ${holder.owner}`, revision });

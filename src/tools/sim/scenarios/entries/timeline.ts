@@ -55,6 +55,8 @@ export class Timeline extends ReplicaChecker {
   readonly #shardsOfKeys = new Map<string, ShardTimeline>();
   /** The highest revision of each key, including the deleted keys. */
   readonly #highest = new Map<string, number>();
+  /** By key and revision. */
+  readonly #keyVersions = new Map<string, number>();
 
   constructor(sim: Simulation, shards: number) {
     super(sim, 'entries');
@@ -66,6 +68,15 @@ export class Timeline extends ReplicaChecker {
       const shard = shardOfKey(toUtf8(key === LOCK_KEY ? LOCK : key), this.shards.length);
       return this.shards[shard] as ShardTimeline;
     });
+  }
+
+  /** The version that a key had at a revision, or undefined if no replica has reported it. */
+  keyVersionOf({ key, revision }: KeyWrite): number | undefined {
+    return this.#keyVersions.get(`${key} ${revision}`);
+  }
+
+  recordKeyVersion({ key, revision }: KeyWrite, version: number): void {
+    this.#keyVersions.set(`${key} ${revision}`, version);
   }
 
   /** Returns a function that gives the versions of a key's shard from this call on. */

@@ -34,8 +34,8 @@ export class WriteChecker {
   readonly #timeline: Timeline;
   /** By value. */
   readonly #writes = new Map<string, TrackedWrite>();
-  /** By key and revision. The version of a key that is older than the timeline is unknown. */
-  readonly #versions = new Map<string, number | undefined>();
+  /** The latest version of each key, also of a deleted one. */
+  readonly #latestVersions = new Map<string, number>();
   /** By key, how many calls of `delete` may have deleted it, less how often it was deleted. */
   readonly #spareDeletes = new Map<string, number>();
 
@@ -98,7 +98,7 @@ export class WriteChecker {
 
   /** The version of an entry, 0 for a missing one, or undefined if it is unknown. */
   versionOf(entry: KeyWrite | undefined): number | undefined {
-    return entry === undefined ? 0 : this.#versions.get(`${entry.key} ${entry.revision}`);
+    return entry === undefined ? 0 : this.#timeline.keyVersionOf(entry);
   }
 
   matches(entry: KeyWrite | undefined, { value, version, revision }: KeyResult): boolean {
@@ -111,8 +111,7 @@ export class WriteChecker {
 
   #written(before: KeyWrite | undefined, after: KeyWrite): void {
     const { key, value = '', revision } = after;
-    const version = this.versionOf(before);
-    this.#versions.set(`${key} ${revision}`, version === undefined ? undefined : version + 1);
+    this.#checkVersion(before, after);
     // The empty value is the only one that is not unique.
     if (value === '' && this.#writes.has('')) return;
     const old = before?.value ?? '';
@@ -125,6 +124,18 @@ export class WriteChecker {
     if (write.effect !== undefined) this.#fail('S15', write, 'took effect twice');
     write.effect = { before, after };
     if (write.isRefused) this.refused(write);
+  }
+
+  #checkVersion(before: KeyWrite | undefined, after: KeyWrite): void {
+    const { key } = after;
+    const version = this.versionOf(after);
+    if (version === undefined) return;
+    const latest = (before && this.versionOf(before)) ?? this.#latestVersions.get(key) ?? 0;
+    this.#latestVersions.set(key, version);
+    // Without a change log, an expiry and a put may be one step of the timeline.
+    const isUpdate = before !== undefined && this.#timeline.of(key).hasLog;
+    if (isUpdate ? version === latest + 1 : version > latest) return;
+    this.#timeline.fail('S122', `version ${version} of '${key}' follows its version ${latest}`);
   }
 
   #addDeletes(key: string, count: number): void {

@@ -19,6 +19,7 @@ import {
   QUEUED,
   RELEASE,
   RENEW,
+  UNIQUE_VERSIONS,
   WAIT,
   WRONG_VERSION,
 } from '../../../../../actors/kv/commands.js';
@@ -89,6 +90,8 @@ export class KvReference {
   #sessionCount = 0;
   #sweepAt = 0;
   #tokens = 0;
+  /** The highest deleted version. Undefined until the command `UNIQUE_VERSIONS`. */
+  #deletedVersionMax: number | undefined;
   readonly #sessions = new Map<number, ModelSession>();
   readonly #locks = new Map<string, ModelLock>();
   /** The waiters of each lock, in arrival order. */
@@ -274,6 +277,10 @@ export class KvReference {
     const reader = new ByteReader(command);
     const operation = reader.u8();
     const key = reader.text();
+    if (operation === UNIQUE_VERSIONS) {
+      this.#deletedVersionMax ??= 0;
+      return Uint8Array.of(OK);
+    }
     if (operation === WAIT || operation === LEAVE) return this.#wait(index, operation, key, reader);
     if (operation === ACQUIRE || operation === RELEASE || operation === RENEW) {
       return this.#lock(index, operation, key, reader);
@@ -286,6 +293,9 @@ export class KvReference {
     };
     if (operation === DELETE) {
       if (before.value !== null) set(null, 0);
+      if (this.#deletedVersionMax !== undefined) {
+        this.#deletedVersionMax = Math.max(this.#deletedVersionMax, before.version);
+      }
       return new ByteWriter()
         .u8(OK)
         .u8(before.value === null ? 0 : 1)
@@ -302,8 +312,9 @@ export class KvReference {
     this.#effects.set(value, this.effectsOf(value) + 1);
     const isAppend = operation === APPEND || operation === FETCH_APPEND;
     if (!isAppend && operation !== PUT && operation !== PUT_IF) throw new Error('no such command');
-    set(isAppend ? (before.value ?? '') + value : value, before.version + 1);
-    const result = new ByteWriter().u8(OK).number(before.version + 1);
+    const version = (before.version || (this.#deletedVersionMax ?? 0)) + 1;
+    set(isAppend ? (before.value ?? '') + value : value, version);
+    const result = new ByteWriter().u8(OK).number(version);
     if (operation === FETCH_APPEND) result.raw(bytesOfText(before.value ?? ''));
     return result.finish();
   }
