@@ -24,8 +24,8 @@ export const LEAVE = 10;
 export const LIMITED_APPEND = 11;
 export const LIMITED_FETCH_APPEND = 12;
 /**
- * From this command on, the shard never repeats the version of a deleted key. Only a leader proposes
- * it, with an empty key. It needs cluster version 7.
+ * From this command on, the shard never repeats the version of a deleted key. Only a leader
+ * proposes it, with an empty key. It needs cluster version 7.
  */
 export const UNIQUE_VERSIONS = 13;
 export const GET = 16;

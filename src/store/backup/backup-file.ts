@@ -241,8 +241,8 @@ export class BackupReader {
   }
 
   /**
-   * Reads the first header, without checking the rest of the file. Returns undefined unless the file
-   * starts like a backup of a known version.
+   * Reads the first header, without checking the rest of the file. Returns undefined unless the
+   * file starts like a backup of a known version.
    */
   firstHeader(): BackupHeader | undefined {
     const headerAt = FILE_HEAD_BYTES + RECORD_HEAD_BYTES;

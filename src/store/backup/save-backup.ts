@@ -61,7 +61,9 @@ export async function saveBackup(
   }
 }
 
-/** Throws unless the file is missing, empty, a backup of the same store, or a backup without an id. */
+/**
+ * Throws unless the file is missing, empty, a backup of the same store, or a backup without an id.
+ */
 function assertReplaceable(path: string, header: BackupHeader): void {
   const id = existingIdIn(path);
   if (id === undefined || id === idOf(header)) return;

@@ -19,7 +19,7 @@ interface StoredId extends Versioned {
 }
 
 /** Returns undefined if the file is missing or corrupt. Throws `STORAGE` or `DATA_VERSION`. */
-export function readStoreId(dataDir: string): string | undefined {
+function readId(dataDir: string): string | undefined {
   try {
     return readLayoutFile<StoredId>(join(dataDir, STORE_ID_FILE), VERSION, (found) => {
       if (typeof found.id !== 'string') throw new Error('id is missing');
@@ -28,6 +28,15 @@ export function readStoreId(dataDir: string): string | undefined {
   } catch (error) {
     if (hasCode(error, 'DATA_CORRUPT')) return undefined;
     throw error;
+  }
+}
+
+/** The id of a stopped store. An unreadable id counts as none, and does not stop a recovery. */
+export function readStoreId(dataDir: string): string | undefined {
+  try {
+    return readId(dataDir);
+  } catch {
+    return undefined;
   }
 }
 
@@ -40,7 +49,7 @@ export function ensureStoreId(dataDir: string | undefined): string {
   const created: StoredId = { version: VERSION, id: randomUUID() };
   if (dataDir === undefined) return created.id;
   try {
-    const found = readStoreId(dataDir);
+    const found = readId(dataDir);
     if (found !== undefined) return found;
     writeLayoutFile(join(dataDir, STORE_ID_FILE), created);
   } catch {

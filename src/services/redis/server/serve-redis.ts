@@ -85,7 +85,9 @@ export interface RedisServerOptions extends Omit<ShardedOptions, 'diskSpace'>, J
    * master's name in that list. Default: `conclave` and `mymaster`.
    */
   readonly sentinelNames?: readonly string[];
-  /** The password that clients must send with `AUTH`. With `join`, it needs `certs`. Default: none. */
+  /**
+   * The password that clients must send with `AUTH`. With `join`, it needs `certs`. Default: none.
+   */
   readonly password?: string;
   /** Serves clients over TLS only. `true` uses the certificate in `certs`. Default: false. */
   readonly tls?: boolean | RedisTlsOptions;

@@ -1,7 +1,8 @@
 /**
  * The `versioned-kv` model: a value with a version that increases by 1 with each write. `put-if`
- * writes only if the key has the expected version, where 0 means missing. A new key may start at any
- * version above 0, because a store continues above the versions of the keys that it has deleted.
+ * writes only if the key has the expected version, where 0 means missing. A new key may start at
+ * any version above 0, because a store continues above the versions of the keys that it has
+ * deleted.
  *
  * Two errors of `put-if` reveal the state and are checked too. `version` means that the key existed
  * with a different version, which the result may include. `nokey` means that the key was missing

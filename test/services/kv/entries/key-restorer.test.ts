@@ -266,7 +266,7 @@ test('lock: in an outage, its signal aborts first, and it then lasts until until
   t.same([await isHeld(store), held.untilMs < store.loop.elapsedMs()], [false, true]);
 });
 
-test('lock: a grant that has waited for longer than the TTL is renewed before its use', async (t) => {
+test('lock: a grant that arrives late is renewed before its use', async (t) => {
   const store = new TestStore();
   store.pass(0, OUTAGE);
   const acquired = store.clerk.lock('l').acquire();
