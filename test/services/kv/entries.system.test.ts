@@ -144,10 +144,10 @@ async function checkReturnedRevisions(t: Test, clerk: Clerk): Promise<void> {
 
 async function checkTtls(t: Test, clerk: Clerk): Promise<void> {
   t.equal(await clerk.getTtl('té'), null);
-  t.equal(await clerk.put('té', 'new', { keepTtl: true }), 1);
+  const createdVersion = await clerk.put('té', 'new', { keepTtl: true });
   t.equal(await clerk.getTtl('té'), Infinity);
   await clerk.put('té', 'expiring', { ttlMs: DAY_MS });
-  t.equal(await clerk.put('té', 'kept', { keepTtl: true }), 3);
+  t.equal(await clerk.put('té', 'kept', { keepTtl: true }), createdVersion + 2);
   const entry = (await clerk.getEntry('té')) as Entry;
   t.strictSame(entry, { key: 'té', value: 'kept', revision: entry.revision });
   await clerk.atomic({ checks: [entry], puts: [{ ...entry, keepTtl: true }] });

@@ -122,6 +122,7 @@ test('startReplicated: a backup starts a cluster, and one of its servers is reco
   (await CodeRecord.open(dataDir, hash, codeNameOf(hash))).write({ isSnapshotted: false });
   const edited = join(root, 'edited.mjs');
   writeFileSync(edited, `${TICKETS}\n`);
+  rmSync(from);
   const { report } = await recover({ dataDir, stateMachine: edited, output: from });
   t.match(report?.warnings, [/is not the code that wrote the log/]);
   t.same((await recover({ dataDir, stateMachine, confirm: () => true })).report?.warnings, []);
