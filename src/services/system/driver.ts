@@ -298,6 +298,16 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     else if (!this.links?.send(message, event.type)) this.#sendWhenStored(message);
   }
 
+  prepare(from: Address, effects: readonly Effect[]): void {
+    const { links, outbox, host } = this;
+    if (effects.length < 2 || !this.spec.persist || outbox.unwritten !== undefined) return;
+    const isReliable = (it: Effect): boolean => {
+      if (it.type !== 'send') return false;
+      return links?.receiverOf(outgoing(host.names, { from, to: it.to }, it.payload)) !== undefined;
+    };
+    if (effects.some(isReliable)) outbox.holdBack();
+  }
+
   stopInvoke(invoke: Invoke): void {
     const running = this.running.get(invoke);
     this.running.delete(invoke);

@@ -64,6 +64,11 @@ export interface InstanceDriver {
   post(port: string, label: string, work: () => void): void;
   /** Like `post`, for a late event, which one of the invokes `sources` may have sent. */
   postEvent(work: () => void, sources: Iterable<Invoke>): void;
+  /**
+   * Called before a step's effects. If one is a reliable message, all of them wait for its write,
+   * even if the step has changed no state.
+   */
+  prepare(from: Address, effects: readonly Effect[]): void;
   send(from: Address, message: Extract<Effect, { type: 'send' }>): void;
   stopInvoke(invoke: Invoke): void;
   /** Calls `start` when `concurrency` allows it, unless the invoke is stopped first. */
@@ -364,6 +369,7 @@ export class MachineInstance {
 
   #perform(before: unknown, event: AnyEventObject, [after, effects]: Step): void {
     this.#driver.observe(this, before, event, after, effects);
+    this.#driver.prepare(this.name, effects);
     for (const effect of effects) this.#performEffect(effect);
   }
 

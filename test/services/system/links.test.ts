@@ -1,7 +1,7 @@
 /** Reliable links as an application sees them, in `testSystem`. */
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines have no types.
 import { type Test, test } from 'tap';
-import { assign, createMachine, enqueueActions, fromPromise, sendTo } from 'xstate';
+import { assign, createMachine, emit, enqueueActions, fromPromise, sendTo } from 'xstate';
 import { defineSystem, member, peer } from '../../../src/services/system/index.js';
 import { testSystem } from '../../../src/tools/system-test/index.js';
 
@@ -139,6 +139,18 @@ for (const name of ['to', 'box#A']) {
     });
   }
 }
+
+test("links: no effect of a step leaves before the step's messages are stored", async (t) => {
+  const actions = [emit({ type: 'sent' }), sendTo(peer('to'), { type: 'note', n: 1 })];
+  const from = createMachine({ on: { go: { actions } } });
+  const to = createMachine({ context: { seen: [] }, on: { note: { actions: note } } } as any);
+  const actors = { from: { machine: from, persist: true }, to: { machine: to, persist: true } };
+  const outgoing: number[] = [];
+  const onEmit = () => void outgoing.push(system.health().actors.from.outgoing);
+  const system: any = testSystem(defineSystem({ actors }), { onEmit });
+  await system.actors.from.send({ type: 'go' });
+  t.same(outgoing, [1]);
+});
 
 test('links: a failed member gets its messages later, and blocks no other', async (t) => {
   const { system, broken, refOf, send, fail, seen, letters } = setUp(t);

@@ -67,17 +67,22 @@ export class Links {
   }
 
   /** Returns false if the message does not take a reliable link. `type` is that of its event. */
-  send({ to, rpc, payload }: Outgoing, type: string): boolean {
-    if (!this.#isReliable || rpc !== undefined) return false;
+  send(message: Outgoing, type: string): boolean {
+    const name = this.receiverOf(message);
+    if (name === undefined) return false;
+    const flags = this.#driver.host.drivers.get(name)?.handles(type) ? EXPECTED : 0;
+    this.#senders.send(name, { payload: message.payload as Uint8Array, flags });
+    return true;
+  }
+
+  /** The other end of the message's reliable link, or undefined if its link is lossy. */
+  receiverOf({ to, rpc }: Outgoing): Address | undefined {
+    if (!this.#isReliable || rpc !== undefined) return undefined;
     const { host, names } = this.#driver;
     const name = serverOf(to) === names.server ? withoutServer(to) : to;
-    const local = host.drivers.get(name);
     // An actor on another server says itself whether it is reliable; see `Receivers.decline`.
     const isRemoteActor = name.includes('@') && withoutServer(name) !== APPLICATION;
-    if (!(local?.isReliable ?? isRemoteActor)) return false;
-    const flags = local?.handles(type) ? EXPECTED : 0;
-    this.#senders.send(name, { payload: payload as Uint8Array, flags });
-    return true;
+    return (host.drivers.get(name)?.isReliable ?? isRemoteActor) ? name : undefined;
   }
 
   /** Whether all traffic from this sender consists of frames. */
