@@ -59,7 +59,7 @@ export function checkOptions<Options extends object>(
 ): void {
   // False comes from an argument such as `isUrgent && { timeoutMs: 100 }`.
   if (options === undefined || options === null || (options as unknown) === false) return;
-  if (typeof options !== 'object' || Array.isArray(options) || options instanceof Promise) {
+  if (!['Object', 'Module'].includes(kindOf(options))) {
     throw usage(`${where} takes ${shapeOf(names)}, not ${shown(options)}`);
   }
   for (const name in options) {
@@ -101,7 +101,13 @@ function shown(value: unknown): string {
   if (typeof value === 'function') return 'a function';
   if (typeof value !== 'object' || value === null) return String(value);
   if (value instanceof Promise) return 'a promise: await it first';
-  return Array.isArray(value) ? 'an array' : 'an object';
+  if (Array.isArray(value)) return 'an array';
+  return kindOf(value) === 'Object' ? 'an object' : `an instance of ${kindOf(value)}`;
+}
+
+/** Such as `Date` or `Map`, whose lack of fields would look like empty options. */
+function kindOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 
 /** Suggests the nearest option: one that `name` misspells, or else the only one that it begins. */

@@ -99,8 +99,6 @@ export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
 const NAME_LENGTH_MAX = 256;
 export const ATTEMPTS_MAX = 100;
 const MIGRATE_TIMEOUT_MS_MIN = 1_000;
-/** The longest delay of `setTimeout`. */
-export const DELAY_MS_MAX = 2 ** 31 - 1;
 /** With this prefix, a caller may use one idempotency key for a `create` and for a `send`. */
 const CREATION_KEY = '\0create ';
 const MIB = 1024 * 1024;

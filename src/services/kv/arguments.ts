@@ -26,7 +26,8 @@ export function checkedKey(key: string): string {
  * index or a key as the options, and then their collection.
  */
 export function unlessIterated<T>(options: T, collection: unknown): T | undefined {
-  return collection !== undefined && Symbol.iterator in Object(collection) ? undefined : options;
+  const isIterated = typeof collection === 'object' && Symbol.iterator in Object(collection);
+  return isIterated ? undefined : options;
 }
 
 /** UTF-8 cannot encode a lone surrogate: distinct keys would collide and values would change. */
