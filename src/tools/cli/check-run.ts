@@ -71,9 +71,7 @@ export async function runCheck({ operands, values, output }: CheckInvocation): P
 
 /** A history without a known result fits every model, so its verdict would mean nothing. */
 function assertCheckable(file: string, history: readonly Operation[], model: Model<never>): void {
-  const isKnown = (it: Operation): boolean =>
-    !['nothing', 'unknown'].includes(outcomeIn(model, it));
-  if (history.some(isKnown)) return;
+  if (history.some((it) => outcomeIn(model, it) === 'happened')) return;
   const problem = history.length === 0 ? 'it is empty' : 'every call failed or has no known result';
   const remedy = 'check that the clients reach the store, and that they record their calls';
   throw usage(`the history '${file}' has nothing to check, because ${problem}; ${remedy}`);

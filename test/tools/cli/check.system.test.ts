@@ -142,6 +142,14 @@ test('check: invalid input is reported with its line, not as a verdict', async (
   t.ok(readFileSync(join(folder, 'torn.jsonl')), 'inputs are left alone');
 });
 
+test('check: a history with nothing to check is an error', async (t) => {
+  const failed = [put('a', '1', [0, 1], { ok: false }), put('b', '2', [2, null])];
+  const folder = t.testdir({ 'empty.jsonl': '\n', 'failed.jsonl': lines(failed) });
+  const check = (name: string) => conclaveHere(['check', join(folder, name)]);
+  t.match(await check('empty.jsonl'), { code: 2, stderr: /nothing to check, because it is empty/ });
+  t.match(await check('failed.jsonl'), { code: 2, stderr: /nothing to check.*every call failed/ });
+});
+
 test('a file that is named twice is not overwritten, even through different paths', async (t) => {
   const cwd = t.testdir({ 'h.jsonl': '', other: '', link: t.fixture('symlink', 'h.jsonl') });
   const at = (name: string): string => join(cwd, name);
