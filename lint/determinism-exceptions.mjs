@@ -123,6 +123,16 @@ export const EXCEPTIONS = [
     files: ['src/runtime/support/long-task.ts'],
   },
   {
+    reason: 'Each variable holds a function that a thread sets once, or that a run sets and resets.',
+    names: ['module state'],
+    files: ['src/tools/sim/user-steps.ts', 'src/runtime/xstate/plain-action.ts'],
+  },
+  {
+    reason: 'It is a constant.',
+    names: ['TIMER_MS_MAX'],
+    files: ['src/runtime/support/retry-policy.ts'],
+  },
+  {
     reason: 'Only the start of a real store calls `abortableStart`.',
     names: ['assertRealTimers'],
     files: ['src/runtime/support/aborted.ts'],

@@ -12,6 +12,7 @@ import { messageOf } from '../../runtime/support/errors.js';
 import { currentValues, EntryValues } from '../../services/replicated/entry-values.js';
 import { PlainMachine, type UserStateMachine } from '../../services/replicated/plain-machine.js';
 import type { Simulation } from '../sim/simulation.js';
+import { inSandbox } from '../sim/user-steps.js';
 import { fakeGlobals } from './fake-globals.js';
 import { changesOf, failedCondition } from './fingerprint.js';
 import type { TimeZone } from './time-zone.js';
@@ -156,7 +157,8 @@ export class CheckedMachine implements StateMachine {
   /** A copy gets the same random numbers as the replica, so only its state can make it differ. */
   #outcomeOf(machine: PlainMachine, { method, argument }: Call, context: ApplyContext): Outcome {
     this.#random.seek(this.#randomKey, 0, this.#applied);
-    const run = () => machine[method](new Uint8Array(argument), context as ReadContext);
+    const call = () => machine[method](new Uint8Array(argument), context as ReadContext);
+    const run = () => inSandbox({ what: `${method}()` }, call);
     // The client makes one call at a time, so each operation is the first of its entry.
     const reply =
       method === 'apply' ? new EntryValues(this.#run.seed, context, 0).during(run) : run();
@@ -214,7 +216,7 @@ export class CheckedMachine implements StateMachine {
   /** Exceptions of `apply` and `read` are results, so they never arrive here. */
   #guard(run: () => void): void {
     try {
-      this.#enter(run);
+      this.#enter(() => inSandbox({ what: 'the state machine' }, run));
     } catch (error) {
       this.#fail(
         'replicated.snapshot',

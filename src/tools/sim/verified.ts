@@ -3,6 +3,8 @@ import { type SimulateOptions, type SimulationResult, simulate } from './simulat
 
 /** One in this many seeds runs twice even if it passes. */
 const VERIFIED_SHARE = 64;
+/** So do the first seeds of a user's system, while the variables of its module are still empty. */
+const VERIFIED_FIRST_SEEDS = 8;
 
 /**
  * Like `simulate()`, but repeats every failing run and one in 64 of the others. If the second run
@@ -13,7 +15,9 @@ const VERIFIED_SHARE = 64;
  */
 export function simulateVerified(options: SimulateOptions): SimulationResult {
   const result = simulate(options);
-  const isSampled = BigInt(result.seed) % BigInt(VERIFIED_SHARE) === 0n;
+  const seed = BigInt(result.seed);
+  const isFirst = result.stepHash !== undefined && seed <= VERIFIED_FIRST_SEEDS;
+  const isSampled = isFirst || seed % BigInt(VERIFIED_SHARE) === 0n;
   if (result.violations.length === 0 && !isSampled) return result;
   const detail = differenceOf(result, simulate(options));
   if (detail === undefined) return result;
@@ -28,6 +32,10 @@ function differenceOf(first: SimulationResult, second: SimulationResult): string
     return `one seed gave the trace hashes ${first.traceHash} and ${second.traceHash}`;
   }
   const [before, after] = [first, second].map(({ violations }) => violations[0]?.invariant);
-  if (first.stepHash !== second.stepHash) return 'one seed took other transitions in a second run';
+  if (first.stepHash !== second.stepHash) {
+    const cause =
+      'look for a variable of the module, which a restart loses, and move it into a context';
+    return `one seed took other transitions in a second run; ${cause}`;
+  }
   return before === after ? undefined : 'one seed had another result in a second run';
 }

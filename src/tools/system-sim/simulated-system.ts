@@ -126,7 +126,8 @@ export class SimulatedSystem {
     const noteLosses = narrateLosses(this.#run, name, spec, () => this.#isReplaced);
     const onStep = (instance: Address, step: Observation): void => {
       noteLosses(instance, step);
-      this.#run.transitions.foldString(`${name} ${transitionsOf(step.effects as Effect[])}`);
+      const transitions = transitionsOf(step.effects as Effect[], step.before, step.after);
+      this.#run.transitions.foldString(`${name} ${transitions}`);
       this.#watchStep?.(instance, step);
       this.#run.coverage.noteStep(step);
       this.linearizability?.onStep(instance, step, spec);

@@ -97,10 +97,15 @@ function editDistance(a: string, b: string): number {
   return row[b.length] as number;
 }
 
-/** Names the transitions of a step by their states, their events and their positions. */
-export function transitionsOf(effects: readonly Effect[]): string {
-  let text = '';
+/**
+ * Names the transitions of a step by their states, their events and their positions. The text has
+ * no values. It has the kinds of effects, and says whether the step has assigned, because
+ * `enqueueActions` can branch inside one transition.
+ */
+export function transitionsOf(effects: readonly Effect[], before: unknown, after: unknown): string {
+  let text = Object(before).context === Object(after).context ? '' : 'assign;';
   for (const effect of effects) {
+    text += effect.type === 'send' ? `send ${effect.event.type};` : `${effect.type};`;
     for (const transition of effect.type === 'microstep' ? effect.transitions : []) {
       const { source, eventType } = transition;
       const others = source.transitions.get(eventType) ?? source.always ?? [];

@@ -171,10 +171,13 @@ export class Workload {
     if (this.#next !== undefined) this.#next.run = undefined;
   }
 
-  /** The two calls differ in their senders. A seed has only asks, only sends, or both in turn. */
+  /**
+   * The two calls differ in their senders. A seed has only asks, only sends, or both in turn. The
+   * first seeds ask, because their stories show which reply belongs to which request.
+   */
   #callOf(slot: number): 'send' | 'ask' {
-    const pattern = Number(BigInt(this.#sim.kernel.seed) % 4n);
-    return pattern === 2 || (pattern === 0 && slot % 2 === 0) ? 'send' : 'ask';
+    const pattern = Number(BigInt(this.#sim.kernel.seed) % 8n);
+    return pattern >= 6 || (pattern === 0 && slot % 2 === 0) ? 'send' : 'ask';
   }
 
   #nextGap(): Micros {

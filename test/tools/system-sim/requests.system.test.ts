@@ -58,7 +58,7 @@ test('requests: a story has only the requests that matter, and their replies', a
   t.equal(found.length, 4);
   for (const { shrunk, text } of found) {
     t.match(shrunk?.to, { faults: 1, operations: 1 });
-    t.match(text, /gets pay from application#1: .*replies receipt\(id \w\) to application#1/);
+    t.match(text, /gets pay from (application(#1)?): .* receipt\(id \w\) to \1/);
     t.match(text, /^.* ms app\w* bank .* \d+ \+-+>\*/, 'the application has a column');
   }
   t.same(search({ ...config, invariant: undefined }, { seeds: 5 }).untaken, [], 'a reply is taken');

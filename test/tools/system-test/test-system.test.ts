@@ -1,4 +1,5 @@
 /** The behavior that only `testSystem` has: virtual time, stubs, and failures that end a test. */
+import { randomBytes, randomUUID } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -12,6 +13,7 @@ import {
   sendTo,
   setup,
 } from 'xstate';
+import { MAILBOX_INPUTS_MAX } from '../../../src/runtime/router/overflow.js';
 import {
   defineSystem,
   peer,
@@ -183,6 +185,47 @@ test('testSystem: the invariant sees removals, and skips the restored state', as
   await actors.named.send(lead);
   await t.rejects(families.kept.get('b').send(lead), /invariant returned false/);
   await t.rejects(close());
+});
+
+test("testSystem: the invariant sees a persistent member's first stored state", async (t) => {
+  const add = { actions: assign({ items: 1 }) };
+  const machine = createMachine({ context: { items: 0 }, on: { add } });
+  const system = testSystem(
+    defineSystem({
+      families: { order: { machine, persist: true } },
+      invariant: (_, { families }) => {
+        return [...families.order.values()].every(({ context }) => context.items > 0);
+      },
+    }),
+  );
+  await system.families.order.get('A').send({ type: 'add' });
+  await t.rejects(system.families.order.get('B').send({ type: 'other' }), { code: 'APP' });
+  await t.rejects(system.close(), { code: 'APP' });
+});
+
+test('testSystem: a full mailbox rejects a call, as on a thread', async (t) => {
+  const system = testSystem(defineSystem({ actors: { a: { machine: createMachine({}) } } }));
+  const calls = Array.from({ length: MAILBOX_INPUTS_MAX + 1 }, () => system.actors.a.send(pay));
+  const rejected = (await Promise.allSettled(calls)).filter((it) => it.status === 'rejected');
+  t.match(rejected, [{ reason: { code: 'LIMIT', reason: 'full' } }]);
+  await system.close();
+});
+
+test('testSystem: node:crypto is seeded, and a stub replaces a plain action', async (t) => {
+  const run = async () => {
+    const mailed: string[] = [];
+    const machine = setup({ actions: { mail: () => t.fail('the real action ran') } }).createMachine({
+      context: () => ({ id: `${randomUUID()} ${randomBytes(4).toString('hex')}` }),
+      on: { pay: { actions: 'mail' } },
+    });
+    const mail = ({ context }: { context: { id: string } }) => void mailed.push(context.id);
+    const { a, close } = single(machine, {}, { stubs: { mail } } as never);
+    await a.send(pay);
+    await close();
+    return mailed;
+  };
+  const first = await run();
+  t.same([first.length, await run()], [1, first]);
 });
 
 test("testSystem: a failure names the line of the user's code that threw", async (t) => {

@@ -220,10 +220,13 @@ export class Attempt {
       }
       const isRepeated =
         ++this.#calls <= REPEATED_CALLS.first || this.#calls % REPEATED_CALLS.every === 0;
-      if (!isRepeated || this.nextModel !== undefined) continue;
+      // A change in place has altered the call's input. The next attempt would be too late for any
+      // other call, because this one may have filled a variable of the module.
+      if (!isRepeated || (this.nextModel?.changesInPlace && !this.model.changesInPlace)) continue;
       this.#use(sample, ids);
       const again = run();
-      if (again.key === result.key && again.transitions === result.transitions) continue;
+      const isSame = again.key === result.key || this.nextModel !== undefined;
+      if (isSame && again.transitions === result.transitions) continue;
       const advice = 'look for I/O, or for a variable of a module or of a closure';
       if (again.transitions !== result.transitions) {
         const problem = `${subject} took other transitions when it was repeated`;

@@ -290,7 +290,8 @@ export class LocalSteps {
       outcome.invokes,
       outcome.calls.map((event) => this.#attempt.keyOf(event, 'an event')),
     ].join(';');
-    return { ...outcome, key, transitions: transitionsOf(effects) };
+    const transitions = transitionsOf(effects, before.snapshot, stepper.snapshot);
+    return { ...outcome, key, transitions };
   }
 
   /** The time is constant here, so the timers that the search calls overdue get past deadlines. */
@@ -378,7 +379,7 @@ export class LocalSteps {
       const viewKey = `${actor}${this.#attempt.keyOf(dataOf(snapshot), '')}`;
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
       this.#attempt.hold(key + viewKey);
-      const askers = key.match(ASKER) ?? [];
+      const askers = `${this.#attempt.names[actor]} ${key}`.match(ASKER) ?? [];
       this.#attempt.hasStoredAsker ||= askers.some((it) => this.#repeatedAskers.has(it));
       const counts = { randomSteps, idCount, keyCount };
       const micros = Math.ceil(1000 * (this.#specOf(actor).expireAfterMs ?? Infinity));
