@@ -74,6 +74,12 @@ export interface ThreadContext {
    */
   isObserved(): boolean;
   /**
+   * Shows observers a message that travels inside untraced ones, such as the packets of a link.
+   *
+   * @internal
+   */
+  traceMessage(type: 'send' | 'deliver', message: CarriedMessage): void;
+  /**
    * Registers a function that returns the messages to send while a long task blocks this shared
    * thread. It may be called in the middle of a turn, so it may only queue inputs.
    *
@@ -118,6 +124,15 @@ export interface ThreadContext {
    * instead. Throws `STORAGE`.
    */
   openSnapshots(): SnapshotFiles | undefined;
+}
+
+/** @internal */
+export interface CarriedMessage {
+  /** Connects the send with the delivery. It must differ from the router's numbers. */
+  readonly number: number;
+  readonly from: Address;
+  readonly to: Address;
+  readonly payload: Uint8Array;
 }
 
 /** @internal */

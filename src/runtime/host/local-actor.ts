@@ -44,7 +44,7 @@ import { DiskCommits } from './disk-commits.js';
 import { LateCalls } from './late-calls.js';
 import { livenessTicks } from './liveness-ticks.js';
 import type { NoticeListener } from './notices.js';
-import { observedHost } from './observed-host.js';
+import { observedHost, traceCarried } from './observed-host.js';
 import { StateSampler } from './state-sampler.js';
 import type { Resident, ThreadHost } from './thread-host.js';
 import type { ThreadObserver } from './thread-observer.js';
@@ -243,6 +243,7 @@ export class LocalActor implements Mailbox, Resident {
         options.observer.resample(setup.name);
       },
       isObserved: () => options.observer.isOn,
+      traceMessage: (type, message) => traceCarried(options.observer, directory, type, message),
       onBlocked: (keepalives) => {
         this.#keepalives = keepalives;
       },

@@ -6,7 +6,7 @@
 
 import type { Address } from '../../../actors/ports.js';
 import { sleep } from '../support/timers.js';
-import { ALL_EVENTS, type EventBatch, type Interest } from '../trace/event-ring.js';
+import { ALL_EVENTS, type EventBatch, type Interest, type Untraced } from '../trace/event-ring.js';
 import type { TraceBody } from '../trace/record.js';
 import type { ActorThread, ThreadDeath } from './actor-thread.js';
 import { EventHub, type EventListener } from './event-hub.js';
@@ -18,6 +18,7 @@ const LAST_EVENTS_MS = 500;
 export interface ObservationOptions extends Omit<ThreadObserverOptions, 'ship' | 'isTaken'> {
   /** The running threads. */
   readonly threads: () => Iterable<ActorThread>;
+  readonly untraced?: Untraced | undefined;
 }
 
 /** Receives a batch of events from one thread. */
@@ -54,6 +55,7 @@ export class Observation {
     return {
       perSlot: Math.max(...all.map(({ perSlot }) => perSlot)),
       payloadBytes: Math.max(...all.map(({ payloadBytes }) => payloadBytes)),
+      untraced: this.#options.untraced,
     };
   }
 

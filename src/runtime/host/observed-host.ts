@@ -5,6 +5,9 @@
 import type { ActorHost, Observation } from '../../../actors/actor.js';
 import type { ActorPorts, Address, Input, Micros } from '../../../actors/ports.js';
 import { payloadBytes } from '../router/payload.js';
+import { splitAddress } from '../router/server-address.js';
+import type { Directory } from '../router/thread-directory.js';
+import type { CarriedMessage } from './binding.js';
 import type { ThreadObserver } from './thread-observer.js';
 
 export function observedHost(
@@ -65,4 +68,22 @@ export function observedHost(
       return observer.isOn ? record : undefined;
     },
   };
+}
+
+/** Implements `ThreadContext.traceMessage`. The directory lists a remote actor by its server. */
+export function traceCarried(
+  observer: ThreadObserver,
+  directory: Directory,
+  type: 'send' | 'deliver',
+  message: CarriedMessage,
+): void {
+  const idOf = (name: Address) => directory.idOf(splitAddress(name)?.server ?? name);
+  const from = idOf(message.from);
+  const to = idOf(message.to);
+  if (from === undefined || to === undefined) return;
+  const elsewhere = (splitAddress(message.from) ?? splitAddress(message.to))?.name ?? '';
+  const ends = { message: message.number, from, to, elsewhere };
+  const header = { ...ends, kind: 'custom', rpc: 'none', correlation: 0 } as const;
+  if (type === 'send') observer.sent(header, message.payload);
+  else observer.delivered(header, message.payload);
 }

@@ -1,7 +1,9 @@
 /** The options of an actor system, and the events that it reports. */
+
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { PresetName } from '../router/presets.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
+import type { Untraced } from '../trace/event-ring.js';
 import type { ThreadDeath } from './actor-thread.js';
 import type { ResourceLimits } from './actor-thread-pool.js';
 import type { ActorSetup, LogLine } from './control-protocol.js';
@@ -87,6 +89,12 @@ export interface ActorSystemOptions {
    * @internal
    */
   readonly storesRequests?: boolean;
+  /**
+   * The messages and timers that traces omit; see `ThreadContext.traceMessage`.
+   *
+   * @internal
+   */
+  readonly untraced?: Untraced;
   /**
    * Called with the absolute path of the locked data directory, before its version rises and before
    * any peer connects. It throws to refuse the start.

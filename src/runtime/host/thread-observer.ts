@@ -6,10 +6,16 @@
 
 import type { Observation } from '../../../actors/actor.js';
 import type { Address, DropReason, Micros, Outgoing } from '../../../actors/ports.js';
-import type { FrameHeader } from '../router/frame.js';
+import { payloadBytes } from '../router/payload.js';
 import type { ThreadRouter } from '../router/thread-router.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
-import { ALL_EVENTS, type EventBatch, EventRing, type Interest } from '../trace/event-ring.js';
+import {
+  ALL_EVENTS,
+  type EventBatch,
+  EventRing,
+  type Interest,
+  type ObservedMessage,
+} from '../trace/event-ring.js';
 import type { Recorder, StateValue, TraceBody } from '../trace/record.js';
 import type { StateSampler } from './state-sampler.js';
 
@@ -57,13 +63,13 @@ export class ThreadObserver implements Recorder {
 
   /** Starts recording. All actors' states are sampled again, for the new observer. */
   start(interest: Interest = ALL_EVENTS): void {
-    const { perSlot, payloadBytes } = this.#interest;
-    const isSame = perSlot === interest.perSlot && payloadBytes === interest.payloadBytes;
+    const old = this.#interest;
+    const isSame = old.perSlot === interest.perSlot && old.payloadBytes === interest.payloadBytes;
     if (this.#ring === undefined || !isSame) {
       this.flush();
       this.#ring = new EventRing(RING_EVENTS, interest);
-      this.#interest = interest;
     }
+    this.#interest = interest;
     this.isOn = true;
     this.#options.router.observer = this;
     for (const sampler of this.#samplers.values()) sampler.forget();
@@ -117,6 +123,7 @@ export class ThreadObserver implements Recorder {
   }
 
   record(at: Micros, actor: Address, body: TraceBody): void {
+    if ('timer' in body && this.#interest.untraced?.timers.includes(body.timer)) return;
     this.#ring?.record(at, actor, body);
     this.#arm();
   }
@@ -126,19 +133,34 @@ export class ThreadObserver implements Recorder {
     return this.#options.thread * TWO_32 + ++this.#messageCount;
   }
 
-  sent(header: FrameHeader, sizeBytes: number, payload: Outgoing['payload']): void {
-    this.#ring?.sent(this.#options.now(), header, sizeBytes, payload);
+  sent(header: ObservedMessage, payload: Outgoing['payload']): void {
+    if (this.#isUntraced(header, payload)) return;
+    this.#ring?.sent(this.#options.now(), header, payloadBytes(payload), payload);
     this.#arm();
   }
 
-  delivered(header: FrameHeader, sizeBytes: number): void {
-    this.#ring?.delivered(this.#options.now(), header, sizeBytes);
+  delivered(header: ObservedMessage, payload: Outgoing['payload']): void {
+    if (this.#isUntraced(header, payload)) return;
+    this.#ring?.delivered(this.#options.now(), header, payloadBytes(payload));
     this.#arm();
   }
 
-  dropped(header: FrameHeader, sizeBytes: number, reason: DropReason, isSender: boolean): void {
-    this.#ring?.dropped(this.#options.now(), header, sizeBytes, reason, isSender);
+  dropped(
+    header: ObservedMessage,
+    payload: Outgoing['payload'],
+    reason: DropReason,
+    isSender: boolean,
+  ): void {
+    if (this.#isUntraced(header, payload)) return;
+    this.#ring?.dropped(this.#options.now(), header, payloadBytes(payload), reason, isSender);
     this.#arm();
+  }
+
+  #isUntraced({ kind }: ObservedMessage, payload: Outgoing['payload']): boolean {
+    const { untraced } = this.#interest;
+    if (untraced === undefined || kind !== 'custom') return false;
+    const mark = payload instanceof Uint8Array ? payload[0] : payload[0]?.[0];
+    return mark !== undefined && untraced.marks.includes(mark);
   }
 
   #arm(): void {

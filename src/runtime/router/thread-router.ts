@@ -35,14 +35,16 @@ export interface GatewayMailbox extends Mailbox {
 /** The most messages that wait for an actor of this thread to boot. Further ones are dropped. */
 const EARLY_FRAMES_MAX = 4_096;
 
+type Payload = Outgoing['payload'];
+
 /** Observes each message, for tracing. */
 export interface MessageObserver {
   /** Returns a number for the next message that is unique in the system. */
   numberOfNext(): number;
-  sent(header: FrameHeader, sizeBytes: number, payload: Outgoing['payload']): void;
-  delivered(header: FrameHeader, sizeBytes: number): void;
+  sent(header: FrameHeader, payload: Payload): void;
+  delivered(header: FrameHeader, payload: Payload): void;
   /** `isSender` is true if the message was lost at the sender. */
-  dropped(header: FrameHeader, sizeBytes: number, reason: DropReason, isSender: boolean): void;
+  dropped(header: FrameHeader, payload: Payload, reason: DropReason, isSender: boolean): void;
 }
 
 export interface ThreadRouterOptions {
@@ -211,8 +213,8 @@ export class ThreadRouter {
       elsewhere,
     };
     if (this.observer !== undefined) {
-      this.observer.sent(header, size, message.payload);
-      if (fate.copies === 0) this.#observeLoss(header, size, receiverExists);
+      this.observer.sent(header, message.payload);
+      if (fate.copies === 0) this.#observeLoss(header, message.payload, receiverExists);
     }
     if (fate.copies > 0) this.#enqueue(header, message.payload, thread);
     else if (fate.reported) this.#reportLoss(header);
@@ -222,9 +224,14 @@ export class ThreadRouter {
     }
   }
 
-  #observeLoss(header: FrameHeader, size: number, receiverExists: boolean): void {
+  #observeLoss(header: FrameHeader, payload: Payload, receiverExists: boolean): void {
     const isUp = this.#policy.isUp(header.from, header.to);
-    this.observer?.dropped(header, size, receiverExists ? (isUp ? 'loss' : 'cut') : 'gone', true);
+    this.observer?.dropped(
+      header,
+      payload,
+      receiverExists ? (isUp ? 'loss' : 'cut') : 'gone',
+      true,
+    );
   }
 
   /** Sends everything that was queued since the last flush. */
@@ -287,7 +294,7 @@ export class ThreadRouter {
 
   #enqueue(
     header: FrameHeader,
-    payload: Outgoing['payload'],
+    payload: Payload,
     thread = this.#directory.threadOf(header.to),
   ): void {
     if (thread === this.#thread) {
@@ -347,7 +354,7 @@ export class ThreadRouter {
     const isCurrent = this.#directory.isCurrent(to) && this.#directory.isCurrent(from);
     if (isCurrent) this.#policy.refused(from, to);
     else this.#unknownCount++;
-    this.observer?.dropped(header, payload.byteLength, isCurrent ? 'overflow' : 'gone', false);
+    this.observer?.dropped(header, payload, isCurrent ? 'overflow' : 'gone', false);
     this.#reportOverflow('delayed', header);
   }
 
@@ -373,17 +380,17 @@ export class ThreadRouter {
     if (fromName === undefined || toName === undefined) {
       // A slot has been released, so the link's counters may already belong to other names.
       this.#unknownCount++;
-      this.observer?.dropped(header, payload.byteLength, 'gone', false);
+      this.observer?.dropped(header, payload, 'gone', false);
       return;
     }
     const names = fullAddresses(fromName, toName, elsewhere);
     const reason = this.#offer(mailbox, header, names, payload);
     if (reason === undefined) {
       this.#policy.delivered(from, to, payload.byteLength, rpc);
-      this.observer?.delivered(header, payload.byteLength);
+      this.observer?.delivered(header, payload);
       return;
     }
-    this.observer?.dropped(header, payload.byteLength, reason, false);
+    this.observer?.dropped(header, payload, reason, false);
     // `admits` has already counted a cut.
     if (reason !== 'cut') this.#policy.refused(from, to);
     // The request of a stray reply has already ended, so there is nothing to report.

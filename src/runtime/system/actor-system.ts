@@ -201,6 +201,7 @@ export class ActorSystem {
       router: this.#router,
       nameOf: (id) => this.#directory.nameOf(id),
       threads: () => this.#threads.values(),
+      untraced: options.untraced,
     });
     this.#servers = Servers.of(options, this.#directory, data);
   }

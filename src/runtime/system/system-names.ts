@@ -25,6 +25,7 @@ export const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   onEvent: 0,
   eventObserver: 0,
   storesRequests: 0,
+  untraced: 0,
   checkDataDir: 0,
   signal: 0,
 };

@@ -41,6 +41,15 @@ export interface Interest {
   readonly perSlot: number;
   /** The maximum number of payload bytes per batch. */
   readonly payloadBytes: number;
+  readonly untraced?: Untraced | undefined;
+}
+
+/** The internal traffic of a layer above the router, which no observer receives. */
+export interface Untraced {
+  /** The first bytes of its `custom` payloads. */
+  readonly marks: readonly number[];
+  /** The names of its timers. */
+  readonly timers: readonly string[];
 }
 
 /** Keeps all events but no payloads. */

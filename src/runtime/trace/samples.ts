@@ -13,6 +13,11 @@ export function isSystemActor(shown: unknown): boolean {
   return Object(shown).type === 'system';
 }
 
+/** Whether a sample's `shown` marks an actor whose links to other such actors are reliable. */
+export function isReliableActor(shown: unknown): boolean {
+  return isSystemActor(shown) && Object(shown).isReliable === true;
+}
+
 /** Adds the machine's chart to the sample, so that the visualizer can draw any machine. */
 export function withChart(sample: Sample, machine: AnyStateMachine): Sample {
   try {

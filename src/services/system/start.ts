@@ -34,6 +34,7 @@ import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 import { adoptBackup } from './storage/backup-files.js';
 import { sharedCounters } from './threads/feed.js';
+import { LINK_INTERNALS } from './threads/link-tracer.js';
 import { EXITED_LOAD } from './threads/mailbox-loads.js';
 import { SYSTEM_COUNTERS, type ThreadInput } from './threads/thread-host.js';
 
@@ -109,6 +110,7 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     namesMax,
     eventObserver,
     storesRequests: true,
+    untraced: LINK_INTERNALS,
     checkDataDir: (path) => {
       skipped = checkStoredState(path, [...readers.keys()], options);
     },

@@ -1,6 +1,7 @@
 /** Turns a user's system into scenarios of the simulator. This code also runs in browsers. */
 import { PLAIN_LINK } from '../../runtime/router/link-settings.js';
 import type { SystemDefinition } from '../../services/system/define.js';
+import { reliableNamesOf } from '../../services/system/messaging/link-kind.js';
 import { type ListedRequest, requestsOf } from '../../services/system/requests.js';
 import { DELAY_MICROS_MAX } from '../../services/system/stepping/stepper.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
@@ -33,6 +34,8 @@ const SHRINK_EVENTS_MAX = 400_000;
 export interface SearchScenario extends Scenario {
   /** A recording of the run includes the charts and the messages. */
   readonly recordsMachines: true;
+  /** The recording marks these actors and families; see `reliableNamesOf`. */
+  readonly reliableNames: ReadonlySet<string>;
   readonly storyStyle: StoryStyle;
   readonly shrinkEventsMax: number;
 }
@@ -64,6 +67,7 @@ export function storyScenario(
     isScripted: true,
     hasVariants: true,
     recordsMachines: true,
+    reliableNames: reliableNamesOf(system),
     isSource: (source) => isFaultSource(source) || isWorkloadSource(source),
     storyStyle: SYSTEM_STORY,
     shrinkEventsMax: SHRINK_EVENTS_MAX,

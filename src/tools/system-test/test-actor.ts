@@ -138,6 +138,7 @@ export class TestActor {
       report: this.#parts.report,
       onShow: () => {},
       shownChanged: () => {},
+      isObserved: () => false,
     };
     return {
       name,

@@ -1,4 +1,6 @@
 /** `conclave run` without a terminal. `viz/user-system.system.test.ts` tests its live view. */
+import { cpSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'tap';
 import { AWKWARD_SYSTEM } from '../viz/awkward-system.js';
 import { conclave } from './child.js';
@@ -76,6 +78,25 @@ test('run exits with 1 when the messages of a persistent actor keep throwing', a
   });
   t.equal(code, 1);
   t.match(stderr, /b: the event 'go' from 'a' threw.*oops is not defined.*app\.mjs:5/s);
+});
+
+test('run warns of a dead letter, and of a gap after older data is restored', async (t) => {
+  const cwd = projectWith(t, {
+    'app.mjs': `import { defineSystem, peer } from 'conclave/system';
+    import { createMachine, sendTo } from 'xstate';
+    const on = { 'conclave.restored': { actions: sendTo(peer('b'), { type: 'go' }) } };
+    const a = { machine: createMachine({ entry: sendTo(peer('b'), { type: 'fail' }), on }), persist: true };
+    const b = { machine: createMachine({ on: { fail: { actions: () => oops } } }), persist: true };
+    export default defineSystem({ actors: { a, b } });`,
+  });
+  const words = 'run app.mjs --no-http --share-threads --duration 0 --data data'.split(' ');
+  t.match((await conclave(words, { cwd })).stderr, /b: .*'fail'.*dead letter/);
+  const receiver = join(cwd, 'data', 'actors', 'b');
+  cpSync(receiver, join(cwd, 'older'), { recursive: true });
+  await conclave(words, { cwd });
+  rmSync(receiver, { recursive: true });
+  renameSync(join(cwd, 'older'), receiver);
+  t.match((await conclave(words, { cwd })).stderr, /b: 'b' has older data than before/);
 });
 
 test('run keeps a family running, and finishes its messages at the end', async (t) => {

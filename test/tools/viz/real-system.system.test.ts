@@ -52,10 +52,12 @@ const helper = createMachine({
   context: { asked: 0 },
   on: { ask: { actions: [assign({ asked: ({ context }) => context.asked + 1 }), sendTo(sender, { type: 'answer' })] } },
 });
-const others = ['customer', 'shipping', 'auditor', 'eastside', 'westside', 'downtown'];
+const customer = createMachine({ on: { buy: { actions: sendTo(peer('shipping'), { type: 'go' }) } } });
+const others = ['auditor', 'eastside', 'westside', 'downtown'];
 export default defineSystem({
   actors: {
     asker: { machine: asker }, helper: { machine: helper }, payments: { machine: payments },
+    customer: { machine: customer, persist: true }, shipping: { machine: simple('shipping'), persist: true },
     ...Object.fromEntries(others.map((it) => [it, { machine: simple(it) }])),
   },
   families: { depot: { machine: simple('depot') } },
@@ -117,6 +119,27 @@ async function checkFamily(page: Page, total: string, starting: string): Promise
   await shows(page, '.member-lookup output', 'no member has this key');
 }
 
+/** Leaves one message waiting on the link. */
+async function cutReliableLink(t: Test, page: Page): Promise<void> {
+  const selectLink = async (): Promise<void> => {
+    await page.click('[data-actor="customer"]');
+    await page.selectOption('[data-do="link"]', 'shipping');
+    await shows(page, '.why', 'Each message arrives exactly once');
+  };
+  await selectLink();
+  t.equal(await page.locator('[data-do="loss"]').count(), 0, 'a reliable link has no loss');
+  await page.click('[data-do="cut"]');
+  await send(page, 'customer', 'buy', '');
+  await shows(page, '.cluster .message text', 'go waits');
+  await shows(page, '#now', '1 message waits');
+}
+
+async function checkArrivalAfterHealing(page: Page): Promise<void> {
+  await page.keyboard.press('h');
+  await page.evaluate('conclave.play(true)');
+  await shows(page, '[data-actor="shipping"] .term', 'finished');
+}
+
 tap.test(
   'the playground fits ten actors, and repeats what the user does',
   inChromium,
@@ -137,6 +160,11 @@ tap.test(
     await checkTransitions(t, page);
     await send(page, 'asker', 'fill', '{"count": 2}');
     await checkFamily(page, '3 members', '2 × depot');
+    await cutReliableLink(t, page);
+    await page.keyboard.press('n');
+    await shows(page, '.why', 'The message waits until the link is restored.');
+    t.equal(await page.locator('[data-do="drop"], [data-do="duplicate"]').count(), 0);
+    await checkArrivalAfterHealing(page);
 
     save('');
     await shows(page, '.build-error', /previous code.*app\.ts is empty/s);
@@ -166,6 +194,8 @@ tap.test(
     await shows(page, '.send-event .problem', 'the limit is 8000');
     await click(page, 'Cancel');
     await checkTransitions(t, page);
+    await cutReliableLink(t, page);
+    await checkArrivalAfterHealing(page);
     await send(page, 'asker', 'fill', '{"count": 9999}');
     await checkFamily(page, '10,000 members', '9,999 × depot');
     await page.click('[data-do="isolate"]');

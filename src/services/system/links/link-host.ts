@@ -52,10 +52,21 @@ export interface LocalDriver {
   handles(type: string): boolean;
 }
 
+/** Reports the messages of a driver's links to the observers of the system. */
+export interface LinkTracer {
+  /** A new packet is on disk. */
+  sent(to: Address, packet: Uint8Array): void;
+  /** The driver has found a packet in its log. */
+  loaded(to: Address, packet: Uint8Array): void;
+  /** The driver is about to handle a message. */
+  received(from: Address, number: number, payload: Uint8Array): void;
+}
+
 export interface LinkHost {
   /** By their names in the router. */
   readonly drivers: ReadonlyMap<Address, LocalDriver>;
   readonly memory: LinkMemory;
+  readonly tracer?: LinkTracer;
   /** False if the network loses frames only while their receiver is down, as in `testSystem`. */
   readonly probes: boolean;
   warn(event: string, message: string, fields: Readonly<Record<string, unknown>>): void;

@@ -98,6 +98,7 @@ export class OutgoingLink {
   loadPacket(bytes: Uint8Array): void {
     this.#last = Math.max(this.#last, this.#append(bytes, 'loaded').last);
     this.#isInterrupted = false;
+    this.#driver.host.tracer?.loaded(this.to, bytes);
   }
 
   /** Turns the messages of this turn into rows. Returns a function to call once they are stored. */
@@ -114,7 +115,11 @@ export class OutgoingLink {
     }
     this.open = [];
     return () => {
-      for (const packet of packets) packet.stage = 'stored';
+      for (const packet of packets) {
+        packet.stage = 'stored';
+        // A lossy receiver gets these messages without a packet, and the router traces those.
+        if (!this.isDeclined) this.#driver.host.tracer?.sent(this.to, packet.bytes);
+      }
       this.pump();
     };
   }

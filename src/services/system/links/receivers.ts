@@ -136,6 +136,7 @@ export class Receivers {
       this.#driver.outbox.holdBack();
       this.#answer(link, 'ack');
     }
+    this.#driver.host.tracer?.received(link.source, link.position, payload);
     this.#handler({ from: link.source, to: this.#driver.name, payload, flags }, poison);
   }
 

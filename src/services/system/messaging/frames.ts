@@ -16,6 +16,7 @@ import type { Address } from '../../../../actors/ports.js';
 
 const PACKET_FRAME = 0xe7;
 const CONTROL_FRAME = 0xe8;
+export const FRAME_MARKS: readonly number[] = [PACKET_FRAME, CONTROL_FRAME];
 const FRAME_HEAD_BYTES = 2;
 /** The size of a control frame with an empty name. */
 const CONTROL_BYTES = 22;

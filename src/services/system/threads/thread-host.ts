@@ -18,6 +18,7 @@ import { type Concurrency, nameIn } from '../promise-options.js';
 import type { InvokeSlots } from '../stepping/stepper.js';
 import { indexOfInvoke } from '../supported.js';
 import type { FeedCounters } from './feed.js';
+import { linkTracerOf } from './link-tracer.js';
 import type { MailboxLoads } from './mailbox-loads.js';
 import { Reporter } from './reporter.js';
 import { startInvoke } from './thread-invokes.js';
@@ -123,8 +124,9 @@ export function threadHost(
     report('error', STEP_FAILED_EVENT, message, { name, error: describeFailure(error) });
   };
   if (loads !== undefined) thread.watchMailbox(mailboxWatcher(input, loads, context));
+  const isReliable = names.reliable.has(input.name);
   // The visualizer recognizes a user's system by this mark.
-  thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.() }));
+  thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.(), isReliable }));
   return {
     ...memberCounter(input, reporter),
     serve: (queries) => {
@@ -201,6 +203,7 @@ function linkHostOf(
   return {
     drivers,
     memory: input.links,
+    tracer: linkTracerOf(context),
     probes: true,
     warn: (...line) => report('warn', ...line),
   };

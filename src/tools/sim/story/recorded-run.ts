@@ -23,6 +23,7 @@ export function recordRun(options: RunOptions): Trace {
   const recorder = new MemoryRecorder(EVENTS_MAX);
   const recordsMachines =
     typeof options.scenario === 'object' && 'recordsMachines' in options.scenario;
+  const reliableNames: ReadonlySet<Address> | undefined = Object(options.scenario).reliableNames;
   const machines = new Map<Address, AnyStateMachine>();
   /** The payload of the message whose `send` event comes next. */
   let payload: string | undefined;
@@ -59,7 +60,10 @@ export function recordRun(options: RunOptions): Trace {
         if (recordsMachines) machines.set(actor, machine);
         const context = (recordsMachines ? readableCopy : plainCopy)(snapshot.context) ?? null;
         const isFamily = recordsMachines && snapshot.hasTag(FAMILY_TAG);
-        const shown = isFamily && { shown: { type: 'system', members: NO_MEMBERS } };
+        const marks = { type: 'system', isReliable: reliableNames?.has(actor) };
+        const shown = recordsMachines && {
+          shown: { ...marks, ...(isFamily && { members: NO_MEMBERS }) },
+        };
         const { incarnation } = sim.actor(actor);
         const state = { value, context, machine: machine.id, ...shown };
         kernel.record(address, { type: 'state', incarnation, ...state });

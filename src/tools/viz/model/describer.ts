@@ -7,7 +7,7 @@ import type { Address } from '../../../../actors/ports.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
 import { memberOf } from '../../../services/system/messaging/addresses.js';
 import { type EventGroup, eventText, groupOf, stateText } from './describe.js';
-import { faultText } from './fault-text.js';
+import { systemFaultText } from './fault-text.js';
 import { isJobActor, shortName } from './groups.js';
 import { abbreviateAmong, statesText, transitionText } from './system-text.js';
 
@@ -57,14 +57,18 @@ export const USER_SYSTEM: ActorDescriber = {
   nameOf: (name, names) => abbreviateAmong(name, NAME_CHARS_MAX, names),
   actorOf: (address) => memberOf(address)?.family ?? address,
   stateText: statesText,
-  eventText: (event) => (event.type === 'transition' ? transitionText(event) : eventText(event)),
+  eventText: (event) => {
+    if (event.type === 'fault') return systemFaultText(event.fault, event.detail);
+    return event.type === 'transition' ? transitionText(event) : eventText(event);
+  },
   groupOf: (event) => {
     // The row of a step already names the state that the next sample has.
     if (event.type === 'state') return undefined;
     return event.type === 'transition' ? 'steps' : groupOf(event);
   },
   faultTitle: (event, previous) => {
-    if (event.type === 'fault') return `${event.actor} ${faultText(event.fault, event.detail)}`;
+    if (event.type === 'fault')
+      return `${event.actor} ${systemFaultText(event.fault, event.detail)}`;
     // The search's crashes and a user's exceptions have no `fault` event.
     const isCrash = event.type === 'exit' && previous?.type !== 'fault';
     return isCrash ? `${event.actor} ${eventText(event)}` : undefined;

@@ -146,10 +146,15 @@ function read(recording: Recording, event: TraceEvent, at: number): string {
     return from === undefined ? text : text.replace(/^gets/, `gets from ${from}:`);
   }
   const flight = recording.flights.find(event.message, at + 1);
-  const words = flight === undefined ? `“${event.kind}”` : wordsOf(flight);
+  const unknown = recording.flights.isReliable(event) ? 'a message' : `“${event.kind}”`;
+  const words = flight === undefined ? unknown : wordsOf(flight);
   const [from, to] = [event.from, event.to].map(recording.nameOf);
   if (event.type === 'send') return `sends to ${to}: ${words}`;
+  if (recording.waitsInMailbox(event, at + 1)) return `is paused, so ${words} from ${from} waits`;
   if (event.type === 'deliver') return `receives from ${from}: ${words}`;
+  if (event.reason === 'gone' && recording.flights.isRepeatedCall(event)) {
+    return `${to} is down, so ${from} repeats ${words} if ${to} restarts in time`;
+  }
   return `${words} from ${from} to ${to} is lost${LOST[event.reason] ?? `: ${event.reason}`}`;
 }
 

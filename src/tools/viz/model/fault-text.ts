@@ -66,3 +66,10 @@ export function faultText(fault: string, detail: unknown): string {
   });
   return parts.length === 0 ? fault : `${fault}: ${parts.join(', ')}`;
 }
+
+/** Like `faultText`, for a user's system, whose reliable links lose no messages. */
+export function systemFaultText(fault: string, detail: unknown): string {
+  const { from, to, ppm = 0 }: Detail = Object(detail);
+  if (fault !== 'lose' || from !== '*' || to !== '*') return faultText(fault, detail);
+  return `all lossy links lose ${ppm / 10_000}% of messages`;
+}

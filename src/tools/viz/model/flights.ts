@@ -72,6 +72,8 @@ const SEARCH_MAX = 2000;
 export class Flights {
   /** True if the events come from the simulator, which records every outcome after its send. */
   isComplete = false;
+  /** The actors and families of a user's system that have reliable links to each other. */
+  readonly reliableActors = new Set<Address>();
   #all: Flight[] = [];
   /** The messages in flight, by message number. */
   readonly #open = new Map<number, Flight[]>();
@@ -82,6 +84,16 @@ export class Flights {
 
   get all(): readonly Flight[] {
     return this.#all;
+  }
+
+  /** Whether a link, or a message on it, is reliable. A fault can only delay such a message. */
+  isReliable({ from, to }: Pick<Flight, 'from' | 'to'>): boolean {
+    return this.reliableActors.has(from) && this.reliableActors.has(to);
+  }
+
+  /** The application repeats such a call after its receiver's restart, until the call times out. */
+  isRepeatedCall({ to, rpc }: Pick<Flight, 'to' | 'rpc'>): boolean {
+    return rpc === 'request' && this.reliableActors.has(to);
   }
 
   /** Yields at most `limit` of the messages sent up to the position, newest first. */
@@ -111,15 +123,24 @@ export class Flights {
     return undefined;
   }
 
-  /** Marks all messages in flight to a dead receiver as lost. */
+  /** Marks all lossy messages in flight to a dead receiver as lost. */
   receiverDied(name: Address, at: Micros, position: number): void {
-    if (!this.isComplete) this.#close(({ to }) => to === name, 'gone', at, position);
+    if (this.isComplete) return;
+    this.#close((it) => it.to === name && !this.isReliable(it), 'gone', at, position);
   }
 
-  /** Handles a gap in the trace: old messages still in flight get the outcome `not seen`. */
-  noteGap(at: Micros, position: number): void {
-    const isOld = ({ sentAt }: Flight) => sentAt < at - SEEN_WITHIN_MICROS;
+  /**
+   * Handles a gap in the trace: old messages still in flight get the outcome `not seen`, unless
+   * they may still arrive.
+   */
+  noteGap(at: Micros, position: number, mayArrive = (_: Flight): boolean => false): void {
+    const isOld = (it: Flight) => it.sentAt < at - SEEN_WITHIN_MICROS && !mayArrive(it);
     this.#close(isOld, 'not seen', undefined, position);
+  }
+
+  /** Keeps a delivered message in flight, because its receiver is paused. */
+  postpone(message: number): void {
+    for (const flight of this.#open.get(message) ?? []) flight.arrivesAt = undefined;
   }
 
   /** Starts a new flight if the network repeats a message whose earlier flights have ended. */
@@ -234,9 +255,14 @@ export class Flights {
 
   /** No message that is in flight at `time` was sent before the result. */
   #earliestSend(time: Micros): Micros {
-    // On threads, an old message without an outcome has only lost its event.
-    const [oldest] = this.isComplete ? this.#open.values() : [];
-    return Math.min(time - this.#longestMicros, oldest?.[0]?.sentAt ?? Infinity);
+    const earliest = time - this.#longestMicros;
+    // On threads, an old lossy message without an outcome has only lost its event.
+    if (!this.isComplete && this.reliableActors.size === 0) return earliest;
+    for (const [oldest] of this.#open.values()) {
+      if (oldest && (this.isComplete || this.isReliable(oldest)))
+        return Math.min(earliest, oldest.sentAt);
+    }
+    return earliest;
   }
 
   #moveArrival(flight: Flight, micros: Micros): void {

@@ -1,6 +1,7 @@
 /** Reads the faults of the simulated network's links. */
 import type { Address } from '../../../../actors/ports.js';
 import type { Network } from '../../../runtime/router/network.js';
+import type { Flights } from './flights.js';
 
 /** One direction of a link that has a fault. */
 export interface LinkView {
@@ -11,6 +12,11 @@ export interface LinkView {
   readonly dropPpm: number;
   /** The approximate injected delay, or 0 if there is none. */
   readonly delayMicros: number;
+}
+
+/** A loss setting for all links does not affect the reliable ones. */
+export function hasEffect(link: LinkView, flights: Flights): boolean {
+  return link.isCut || link.delayMicros > 0 || !flights.isReliable(link);
 }
 
 export function simulatedLinkFaults(network: Network, names: readonly Address[]): LinkView[] {

@@ -20,6 +20,7 @@ import { isJobActor } from './groups.js';
 import { PartitionMerger } from './partitions.js';
 import { type ActionType, Playback } from './playback.js';
 import { isCoordinator } from './tasks.js';
+import { obstacleOf } from './waiting-messages.js';
 import { countText } from './words.js';
 
 /** Maximum number of events kept. Beyond it, the older half is dropped. */
@@ -30,6 +31,10 @@ const LATE_MICROS = 450_000;
 const SHOWN_MS = 350;
 /** The checked clients count as stopped after this long without an operation. */
 const USED_MS = 1_500;
+/** After one of these events, a waiting message may be able to arrive. */
+const REPAIRS: ReadonlySet<TraceEvent['type']> = new Set(['fault', 'restart', 'resume']);
+/** A reliable message that no fault holds back arrives within this time. */
+const RELIABLE_WITHIN_MICROS = 5_000_000;
 const LINK_ACTIONS: readonly ActionType[] = ['cut', 'mend', 'slow', 'lose', 'partition', 'heal'];
 
 export type ConnectionState = 'live' | 'not responding' | 'disconnected';
@@ -71,6 +76,8 @@ export class LivePlayer extends Playback {
   #aheadMicros = 0;
   /** The system's time in its latest message. */
   #reportedAt: Micros = 0;
+  /** The time of the last event in `REPAIRS`. */
+  #repairedAt: Micros = 0;
   #isFollowing: boolean;
   readonly #operations = new OperationLog();
   readonly #partitions = new PartitionMerger();
@@ -100,7 +107,11 @@ export class LivePlayer extends Playback {
     for (const event of events) {
       const merged = this.#partitions.merge(event);
       if (merged !== undefined) this.recording.add(merged);
+      if (REPAIRS.has(event.type)) this.#repairedAt = event.at;
+      if (event.type === 'gap') this.#endUnseenFlights(event.at);
     }
+    const overdueAt = now - RELIABLE_WITHIN_MICROS;
+    if (this.#repairedAt < overdueAt) this.#endUnseenFlights(overdueAt);
     this.#reportedAt = now;
     const ahead = now - this.#options.now() * 1000;
     // The fastest delivery gives the best estimate. A large jump (a clock change or a reconnect)
@@ -238,6 +249,19 @@ export class LivePlayer extends Playback {
 
   get #shownMicros(): number {
     return SHOWN_MS * 1000 * this.speed;
+  }
+
+  /**
+   * A thread that is busy, or is killed, omits deliveries from the trace. This ends the old
+   * reliable messages that no fault holds back, so that a later fault does not show them waiting.
+   */
+  #endUnseenFlights(at: Micros): void {
+    const { recording } = this;
+    const { flights, length: position } = recording;
+    if (flights.isComplete || flights.reliableActors.size === 0) return;
+    const mayArrive = (it: Flight) =>
+      !flights.isReliable(it) || obstacleOf({ recording, position }, it) !== undefined;
+    flights.noteGap(at, position, mayArrive);
   }
 
   #forget(count: number): void {

@@ -20,6 +20,7 @@ import {
 import { transitionText } from './system-text.js';
 import { isCoordinator, isWorker, outcomeOf, tasksOf } from './tasks.js';
 import { brokenAt } from './violation.js';
+import { waitingAt, waitingText } from './waiting-messages.js';
 import { countText, listText, sentence } from './words.js';
 
 /** More actors than this are counted instead of named. */
@@ -60,7 +61,11 @@ export function nowText(
 
 /** Like `nowText`, for a user's system. */
 export function systemNowText(moment: Moment): string {
-  return [lastStepText(moment) ?? [], faultsOf(moment, moment.recording.actors)].flat().join('; ');
+  const { length } = waitingAt(moment);
+  const faults = faultsOf(moment, moment.recording.actors);
+  return [lastStepText(moment) ?? [], faults, length > 0 ? waitingText(length) : []]
+    .flat()
+    .join('; ');
 }
 
 function lastStepText({ recording, position }: Moment): string | undefined {

@@ -53,7 +53,11 @@ export class PartitionMerger {
       ...event,
       actor,
       incarnation,
-      shown: { type: 'system', members: sumOfCounts(all.flatMap((it) => it.members ?? [])) },
+      shown: {
+        ...Object(event.shown),
+        type: 'system',
+        members: sumOfCounts(all.flatMap((it) => it.members ?? [])),
+      },
     };
   }
 

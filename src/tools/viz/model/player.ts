@@ -6,6 +6,7 @@
 
 import type { Micros } from '../../../../actors/ports.js';
 import type { TraceHeader } from '../../../runtime/trace/record.js';
+import { reliableNamesOf } from '../../../services/system/messaging/link-kind.js';
 import { labOf } from '../../labs/course.js';
 import type { LabTest } from '../../labs/lab-test.js';
 import {
@@ -46,6 +47,8 @@ export function initialSetup(): Setup {
   return own ? { ...DEFAULT_SETUP, scenario: own.name, nodes: own.defaultNodes } : DEFAULT_SETUP;
 }
 
+export const NEVER_LOST = "This message arrives exactly once. To drop it, add 'lossy: true'.";
+
 /** A run stops at this many events, to bound the browser's memory use. */
 const EVENTS_MAX = 600_000;
 /** The number of simulator steps between two calls of `isLate`. */
@@ -69,7 +72,11 @@ export class Player extends Playback {
     super();
     this.setup = setup;
     this.test = testOf(setup.scenario);
-    if (isSystemScenario(setup.scenario)) this.recording.describer = USER_SYSTEM;
+    if (isSystemScenario(setup.scenario)) {
+      this.recording.describer = USER_SYSTEM;
+      const reliable = reliableNamesOf(loadedSystem()?.definition ?? { actors: {} });
+      for (const name of reliable) this.recording.flights.reliableActors.add(name);
+    }
     this.#session = this.#open();
     if (driven !== undefined) this.#drive(driven);
     this.toEnd();
@@ -167,6 +174,9 @@ export class Player extends Playback {
 
   /** Applies an action at the moment shown, which becomes the end of the run. */
   override act(action: SimAction): void {
+    const { flights } = this.recording;
+    const dropped = action.type === 'dropMessage' && flights.find(action.message, this.position);
+    if (dropped && flights.isReliable(dropped)) throw new RangeError(NEVER_LOST);
     if (!this.isAtEnd) this.fork();
     this.#act(action);
     this.toEnd();

@@ -7,6 +7,7 @@ import { type Configuration, isQuorum, votersOf } from '../../../../machines/raf
 import { termAt } from '../../../../machines/raft/log-metadata.js';
 import type { ActorState } from './actor-state.js';
 import { groupPrefix } from './groups.js';
+import { hasEffect } from './links.js';
 import { keptLogOf, type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 import { isCoordinator } from './tasks.js';
@@ -107,18 +108,21 @@ export function obstaclesText(moment: Moment, from: Address, others: readonly Ad
 /** Describes both directions of the link between two nodes. */
 export function linkText({ recording, position }: Moment, a: Address, b: Address): string {
   const wrong = recording.linksAt(position);
+  const isReliable = recording.flights.isReliable({ from: a, to: b });
   const says = (from: Address, to: Address): string | undefined => {
     const link = wrong.find((it) => it.from === from && it.to === to);
-    if (link === undefined) return undefined;
+    if (link === undefined || !hasEffect(link, recording.flights)) return undefined;
+    if (link.isCut && isReliable) return `messages from ${from} to ${to} wait`;
     if (link.isCut) return `${to} receives nothing from ${from}`;
-    const loss = link.dropPpm === 0 ? '' : ` loses ${link.dropPpm / 10_000}% of messages`;
+    const loss =
+      link.dropPpm === 0 || isReliable ? '' : ` loses ${link.dropPpm / 10_000}% of messages`;
     const delay = link.delayMicros === 0 ? '' : ` takes ${link.delayMicros / 1000} ms longer`;
     return `the link from ${from} to ${to}${[loss, delay].filter((it) => it !== '').join(' and')}`;
   };
   const words = [says(a, b), says(b, a)].filter((it) => it !== undefined);
-  return words.length === 0
-    ? `${a} and ${b} can reach each other.`
-    : sentence(words.join(', and '));
+  const state =
+    words.length === 0 ? `${a} and ${b} can reach each other.` : sentence(words.join(', and '));
+  return isReliable ? `${state} Each message arrives exactly once, in order.` : state;
 }
 
 /** Describes the quorum, such as `3 of 5`. A joint configuration needs two majorities. */

@@ -14,7 +14,7 @@ import type { Address, Micros } from '../../../../actors/ports.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
-import { membersIn, NO_MEMBERS } from '../../../runtime/trace/samples.js';
+import { isReliableActor, membersIn, NO_MEMBERS } from '../../../runtime/trace/samples.js';
 import { EXPIRY, FAMILY_TAG } from '../../../services/system/families/partition.js';
 import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
@@ -201,10 +201,19 @@ export class Recording implements Recorder {
     if (this.describer.timeline === 'steps') this.stepScale.note(event, position);
     if (event.type === 'send' || event.type === 'deliver' || event.type === 'drop') {
       for (const name of [event.from, event.to]) this.#addName(name);
-      const flight = this.flights.event(event, position);
-      if (flight !== undefined) this.#sent(flight);
+      if (this.waitsInMailbox(event, position)) this.flights.postpone(event.message);
+      else {
+        const flight = this.flights.event(event, position);
+        if (flight !== undefined) this.#sent(flight);
+      }
     } else if (this.describer.actorOf(event.actor) === event.actor) this.#happened(event, position);
     else this.#happenedToMember(event, position);
+  }
+
+  /** The simulator delivers a reliable message to a paused actor, which handles it later. */
+  waitsInMailbox(event: TraceEvent, position: number): boolean {
+    if (event.type !== 'deliver' || !this.flights.isComplete) return false;
+    return this.flights.isReliable(event) && this.stateOf(event.to, position).status === 'paused';
   }
 
   /** Records the simulator's link faults if they have changed. */
@@ -403,19 +412,20 @@ export class Recording implements Recorder {
         this.#serverChanged(event, position);
         break;
       case 'gap':
-        this.flights.noteGap(event.at, position);
+        this.flights.noteGap(event.at, position, (it) => this.flights.isReliable(it));
         break;
       case 'pause':
         this.#set(actor, position, { status: 'paused' });
         break;
       case 'resume':
-        this.#set(actor, position, { status: 'up' });
+        this.#resumed(event, position);
         break;
       case 'transition':
         if (this.#sim === undefined) this.#steppedOnThread(event, position);
         else this.#stepped(this.#sim, event, position);
         break;
       case 'state':
+        if (isReliableActor(event.shown)) this.flights.reliableActors.add(actor);
         if (event.chart !== undefined) this.#noteChart(actor, event.machine, event.chart);
         for (const sample of this.#samples.take(event)) this.#sampled(sample, position);
         break;
@@ -439,6 +449,16 @@ export class Recording implements Recorder {
         break;
       default:
     }
+  }
+
+  /** Ends the flights of the messages that have waited in the actor's mailbox. */
+  #resumed({ actor, at }: TraceEvent, position: number): void {
+    for (let it = position - 1; it > 0 && this.stateOf(actor, it).status === 'paused'; it--) {
+      const event = this.#events[it - 1] as TraceEvent;
+      if (event.type !== 'deliver' || event.to !== actor) continue;
+      if (this.waitsInMailbox(event, it)) this.flights.event({ ...event, at }, position);
+    }
+    this.#set(actor, position, { status: 'up' });
   }
 
   #happenedToMember(event: TraceEvent, position: number): void {

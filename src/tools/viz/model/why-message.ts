@@ -5,6 +5,7 @@ import type { Flight } from './flights.js';
 import { textOf } from './message-text.js';
 import type { Moment } from './reach.js';
 import { flightText } from './system-text.js';
+import { obstacleOf, obstacleText } from './waiting-messages.js';
 import { countText, sentence } from './words.js';
 
 export function whyMessage(moment: Moment, flight: Flight): string {
@@ -12,7 +13,13 @@ export function whyMessage(moment: Moment, flight: Flight): string {
   const end = flight.endPosition <= moment.position ? flight.end : undefined;
   const message = messageOf(flight);
   const lost = end === 'cut' || end === 'loss' || end === 'gone' ? ` ${LOST[end]}` : '';
-  if (flight.eventType !== undefined) return `${from} to ${to}: ${flightText(flight)}.${lost}`;
+  if (flight.eventType !== undefined) {
+    const obstacle = obstacleOf(moment, flight);
+    const wait = obstacle && ` The message waits until ${obstacleText(obstacle)}.`;
+    const isRepeated = end === 'gone' && moment.recording.flights.isRepeatedCall(flight);
+    const fate = wait ?? (isRepeated ? ` ${REPEATED}` : lost);
+    return `${from} to ${to}: ${flightText(flight)}.${fate}`;
+  }
   if (flight.isProbe === true) return sentence(probeText(flight)) + lost;
   if (flight.isOwn) {
     const { title, fields } = textOf(flight);
@@ -23,6 +30,8 @@ export function whyMessage(moment: Moment, flight: Flight): string {
   if (message === undefined) return sentence(`${from} to ${to}: “${textOf(flight).title}”`) + lost;
   return sentence(`${from} ${says(moment, flight, message)}`) + lost;
 }
+
+const REPEATED = 'The receiver is down. If it restarts in time, the caller repeats the call.';
 
 const LOST = {
   cut: 'The message was lost: the link is cut.',

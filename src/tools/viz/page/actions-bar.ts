@@ -142,6 +142,7 @@ function keyOf(app: App): string {
     state,
     JSON.stringify(recording.linksAt(position)),
     recording.actors.length,
+    recording.flights.reliableActors.size,
     player.refusalOf('kill'),
     hasRaftNodes(app),
     presentationOf(app).bodyClass,
@@ -263,7 +264,7 @@ function systemActions(app: App): (HTMLElement | string)[] {
     ...(hasRaftNodes(app) ? [killLeader(app)] : []),
     ...(isStore ? groupActions(app, shards) : []),
     ...(shards === undefined ? [actionButton('split in two', undefined, () => split(app))] : []),
-    lossOfAll(app),
+    ...lossOfAll(app),
     ...(canPropose(app) && !isKeyValueLab(app)
       ? [actionButton('propose', 'C', () => propose(app))]
       : []),

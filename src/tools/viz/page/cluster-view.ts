@@ -8,6 +8,7 @@ import { familyOf, textOf } from '../model/message-text.js';
 import { abbreviate } from '../model/system-text.js';
 import { operationRate } from '../model/throughput.js';
 import type { Traffic } from '../model/traffic.js';
+import { obstacleOf } from '../model/waiting-messages.js';
 import type { App, View } from './app.js';
 import { layoutLiveGroup, type Place } from './cluster-layout.js';
 import { familyColour, HOLLOW, LOST_SHAPE, SHAPES, termColour } from './colours.js';
@@ -16,6 +17,7 @@ import { ALL_CLIENTS, actorsShown, leaderOf, liveTabOf } from './focus.js';
 import { Islands } from './islands.js';
 import { LabelSpace } from './label-space.js';
 import { LinkLayer, pointOn, routeOf } from './link-layer.js';
+import { queuesAt, waitSuffix } from './message-queues.js';
 import { pictureTypeOf } from './picture-view.js';
 import { type ActorFigure, presentationOf } from './presentation.js';
 import { textWidth } from './text-width.js';
@@ -194,34 +196,41 @@ export class ClusterView implements View {
 
   #drawMessages(app: App): void {
     const { player } = app;
-    const flights = player
-      .flightsShown(MESSAGES_MAX)
-      .filter(({ from, to }) => this.#places.has(from) && this.#places.has(to));
-    this.#flights = this.#traffic === undefined ? flights : flights.filter(isRare);
     const selected = app.selection.type === 'message' ? app.selection.flight : undefined;
-    const points = this.#flights.map((it) => this.#where(it, player.progressOf(it)));
+    const queues = queuesAt(player, selected);
+    const moving = player.flightsShown(MESSAGES_MAX).filter((it) => !obstacleOf(player, it));
+    const flights = this.#traffic === undefined ? moving : moving.filter(isRare);
+    this.#flights = [...queues.keys(), ...flights].filter(
+      ({ from, to }) => this.#places.has(from) && this.#places.has(to),
+    );
+    const points = this.#flights.map((it) => {
+      return this.#where(it, queues.get(it)?.share ?? player.progressOf(it));
+    });
     const space = new LabelSpace(this.#places.values(), points, this.#drawnSize);
     for (const [at, flight] of this.#flights.entries()) {
       const figure = this.#pool[at] ?? this.#newFigure(app, at);
       const family = familyOf(flight);
       const { x, y, opacity } = points[at] as (typeof points)[number];
       const isLost = isLostAtOnce(flight);
+      const queue = queues.get(flight);
       set(figure, 'transform', `translate(${x.toFixed(1)} ${y.toFixed(1)})`);
       set(figure, 'opacity', opacity.toFixed(2));
       const mood = `${isLost ? ' lost' : ''}${flight === selected ? ' selected' : ''}`;
-      set(figure, 'class', `message ${HOLLOW.has(family) ? 'hollow' : ''}${mood}`);
+      set(figure, 'class', `message ${queue || HOLLOW.has(family) ? 'hollow' : ''}${mood}`);
       const shape = figure.firstElementChild as SVGPathElement;
       const { eventType } = flight;
       const colour = eventType ? termColour(eventType) : familyColour(family);
       set(shape, 'd', isLost ? LOST_SHAPE : SHAPES[eventType ? 'ack' : family]);
       const isNamed = eventType && (at < LABELS.count || flight === selected);
-      const name = isNamed ? abbreviate(textOf(flight).title, LABELS.letters) : '';
+      const name = isNamed
+        ? abbreviate(textOf(flight).title, LABELS.letters) + waitSuffix(queue)
+        : '';
       const offset = isNamed ? space.claim({ x, y }, textWidth(name)) : undefined;
       const label = shape.nextElementSibling as SVGElement;
       setText(label, offset ? name : '');
       if (offset) set(label, 'transform', `translate(${offset.x.toFixed(1)} ${offset.y})`);
       set(figure, 'style', `--c: ${isLost ? 'var(--bad)' : colour}`);
-      const words = `${flight.from} to ${flight.to}: ${textOf(flight).title}`;
+      const words = `${flight.from} to ${flight.to}: ${textOf(flight).title}${waitSuffix(queue)}`;
       set(figure, 'aria-label', words);
       setText(figure.lastElementChild as SVGElement, words);
     }

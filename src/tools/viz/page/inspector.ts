@@ -10,6 +10,7 @@ import { textOf } from '../model/message-text.js';
 import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
 import { memberFieldsOf, statesText } from '../model/system-text.js';
 import { remainingText } from '../model/timers.js';
+import { obstacleOf, obstacleText } from '../model/waiting-messages.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { chosenActor } from './chart-subject.js';
@@ -50,7 +51,10 @@ export class Inspector implements View {
 
   #drawMessage(app: App, flight: Flight): void {
     const end = flight.endPosition <= app.player.position ? flight.end : undefined;
-    const key = `message ${flight.message} ${end} ${flight.endPosition} ${flight.arrivesAt}`;
+    const obstacle = obstacleOf(app.player, flight);
+    const outcome = obstacle ? `waits until ${obstacleText(obstacle)}` : (end ?? 'in flight');
+    const isReliable = app.player.recording.flights.isReliable(flight);
+    const key = `message ${flight.message} ${outcome} ${flight.endPosition} ${flight.arrivesAt}`;
     if (key === this.#drawn) return;
     this.#drawn = key;
     const { title, fields } = textOf(flight);
@@ -61,9 +65,9 @@ export class Inspector implements View {
       ['sent', timeText(flight.firstSentAt ?? flight.sentAt, 6)],
       [
         end === undefined ? 'arrives' : 'ended',
-        flight.arrivesAt === undefined ? 'unknown' : timeText(flight.arrivesAt, 6),
+        obstacle || flight.arrivesAt === undefined ? 'unknown' : timeText(flight.arrivesAt, 6),
       ],
-      ['outcome', end ?? 'in flight'],
+      ['outcome', outcome],
       ['size', `${flight.sizeBytes} bytes`],
       ...fields,
     ];
@@ -76,7 +80,10 @@ export class Inspector implements View {
         { class: 'row' },
         button('go to send', goTo(flight.sentPosition)),
         Number.isFinite(flight.endPosition) &&
-          button('go to delivery or loss', goTo(flight.endPosition)),
+          button(
+            isReliable ? 'go to delivery' : 'go to delivery or loss',
+            goTo(flight.endPosition),
+          ),
       ),
     );
   }

@@ -15,6 +15,9 @@ export function linkActions(app: App, { from, to }: LinkSelection): HTMLElement[
   const now = links.find((link) => link.from === from && link.to === to);
   const cutButton = (from: string, to: string): HTMLElement =>
     actionButton(`cut ${from} → ${to}`, undefined, () => app.act({ type: 'cut', from, to }));
+  const loss = lossChoice(now?.dropPpm ?? 0, (ppm) =>
+    actBothWays(app, { type: 'lose', from, to, ppm }),
+  );
   return [
     h('b', { class: 'subject' }, `${from} – ${to}`),
     actionButton('cut', 'X', () => actBothWays(app, { type: 'cut', from, to })),
@@ -23,7 +26,7 @@ export function linkActions(app: App, { from, to }: LinkSelection): HTMLElement[
     choice('delay', DELAYS_MILLIS, ' ms', (now?.delayMicros ?? 0) / 1000, (millis) =>
       actBothWays(app, { type: 'slow', from, to, micros: millis * 1000 }),
     ),
-    lossChoice(now?.dropPpm ?? 0, (ppm) => actBothWays(app, { type: 'lose', from, to, ppm })),
+    ...(app.player.recording.flights.isReliable({ from, to }) ? [] : [loss]),
     actionButton('restore', undefined, () => actBothWays(app, { type: 'mend', from, to })),
   ];
 }
@@ -34,14 +37,16 @@ export function actBothWays(app: App, action: Extract<SimAction, { from: string 
   app.act({ ...action, from: action.to, to: action.from });
 }
 
-/** Creates the control that sets packet loss on every link. */
-export function lossOfAll(app: App): HTMLElement {
+/** Creates the control that sets packet loss on every link, unless all links are reliable. */
+export function lossOfAll(app: App): HTMLElement[] {
   const { recording, position } = app.player;
+  const { reliableActors } = recording.flights;
+  if (reliableActors.size > 0 && recording.actors.every((it) => reliableActors.has(it))) return [];
   const links = recording.linksAt(position);
   const { length } = actorsShown(app);
   const losses = new Set(links.map(({ dropPpm }) => dropPpm));
   const [one = 0] = losses.size === 1 && links.length >= length * (length - 1) ? losses : [];
-  return lossChoice(one, (ppm) => app.act({ type: 'lose', from: '*', to: '*', ppm }));
+  return [lossChoice(one, (ppm) => app.act({ type: 'lose', from: '*', to: '*', ppm }))];
 }
 
 function lossChoice(ppm: number, choose: (ppm: number) => void): HTMLElement {

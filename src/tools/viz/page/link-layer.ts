@@ -1,6 +1,6 @@
 /** Draws the links of the cluster, and their faults. */
 import type { Point, Size } from '../../charts/geometry.js';
-import type { LinkView } from '../model/links.js';
+import { hasEffect, type LinkView } from '../model/links.js';
 import type { App } from './app.js';
 import type { Place } from './cluster-layout.js';
 import { LOST_SHAPE } from './colours.js';
@@ -67,7 +67,8 @@ export class LinkLayer {
   /** If `used` is given, a link without a fault is drawn only if it is in that set, or selected. */
   draw(app: App, views: readonly LinkView[], used: ReadonlySet<string> | undefined): void {
     const { selection } = app;
-    const wrong = new Map(views.map((view) => [linkKey(view.from, view.to), view]));
+    const effective = views.filter((it) => hasEffect(it, app.player.recording.flights));
+    const wrong = new Map(effective.map((view) => [linkKey(view.from, view.to), view]));
     // Loss on all links would bring the whole mesh back. The toolbar shows that setting.
     const isEverywhere =
       views.filter(({ dropPpm }) => dropPpm > 0).length >= 2 * this.#links.length;

@@ -4,6 +4,7 @@ import type { SimAction } from '../../sim/index.js';
 import { type Flight, isLostAtOnce } from '../model/flights.js';
 import { nextMessage, seekInFlight } from '../model/message-choice.js';
 import { textOf } from '../model/message-text.js';
+import { NEVER_LOST } from '../model/player.js';
 import { actionButton } from './action-button.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
@@ -16,12 +17,13 @@ const NOT_SIMULATED = 'Single messages can be dropped or delayed only in a simul
 export function messageActions(app: App, flight: Flight): HTMLElement[] {
   const duplicate = (): void =>
     actOnSelected(app, 'Duplicated', (message) => askSystem({ type: 'duplicate', message }));
+  const isLossy = !app.player.recording.flights.isReliable(flight);
   return [
     // The subject comes last, so that the buttons stay in place from one message to the next.
     nextMessageButton(app),
-    actionButton('drop', 'D', () => dropMessage(app)),
+    ...(isLossy ? [actionButton('drop', 'D', () => dropMessage(app))] : []),
     actionButton(`delay ${DELAY_SECONDS} s`, 'W', () => delayMessage(app)),
-    ...(isSimulatedSystem(app) ? [actionButton('duplicate', undefined, duplicate)] : []),
+    ...(isLossy && isSimulatedSystem(app) ? [actionButton('duplicate', undefined, duplicate)] : []),
     h('b', { class: 'subject' }, `${flight.from} → ${flight.to}: ${textOf(flight).title}`),
   ];
 }
@@ -46,7 +48,11 @@ export function selectNextMessage(app: App): void {
 }
 
 export function dropMessage(app: App): void {
-  actOnSelected(app, 'Dropped', (message) => ({ type: 'dropMessage', message }));
+  const { selection, simulated } = app;
+  const isReliable =
+    selection.type === 'message' && simulated?.recording.flights.isReliable(selection.flight);
+  if (isReliable) app.notify(NEVER_LOST);
+  else actOnSelected(app, 'Dropped', (message) => ({ type: 'dropMessage', message }));
 }
 
 export function delayMessage(app: App): void {

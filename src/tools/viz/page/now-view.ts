@@ -3,6 +3,7 @@
 import { type ConnectionState, LivePlayer } from '../model/live-player.js';
 import { isAtLongWait } from '../model/pacing.js';
 import { loadText } from '../model/traffic.js';
+import { waitingAt } from '../model/waiting-messages.js';
 import type { App, View } from './app.js';
 import { h, setText } from './dom.js';
 import { actorsShown, liveTabOf } from './focus.js';
@@ -33,7 +34,11 @@ export function nowView(cluster: HTMLElement): View {
       document.body.classList.toggle('outage', outage !== undefined);
       const isStore = app.picture?.type === 'store' || liveTabOf(app) === 'store';
       const workload = isStore ? 'no shard is moving' : traffic && loadText(traffic);
-      const isIdle = app.simulated?.isPaced && !player.isOver && player.nextAt === undefined;
+      const isIdle =
+        app.simulated?.isPaced &&
+        !player.isOver &&
+        player.nextAt === undefined &&
+        waitingAt(player).length === 0;
       const { nowText } = presentationOf(app);
       const isStuck = player.recording.checks
         .at(player.position)
