@@ -40,10 +40,9 @@ export async function applyAction(
     case 'cut':
       return forLinks(network, action, (from, to) => network.cut(from, to));
     case 'mend':
-      return forLinks(network, action, (from, to) => {
-        network.mend(from, to);
-        network.setLink(from, to, PLAIN_LINK);
-      });
+      // The visualizer merges the events of a family's partitions only if they are consecutive.
+      forLinks(network, action, (from, to) => network.mend(from, to));
+      return forLinks(network, action, (from, to) => network.setLink(from, to, PLAIN_LINK));
     case 'slow':
       return set(network, action, { delay: { kind: 'constant', micros: action.micros } });
     case 'lose':

@@ -1,5 +1,5 @@
 /** `conclave run` without a terminal. `viz/user-system.system.test.ts` tests its live view. */
-import { cpSync, renameSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { AWKWARD_SYSTEM } from '../viz/awkward-system.js';
@@ -80,7 +80,7 @@ test('run exits with 1 when the messages of a persistent actor keep throwing', a
   t.match(stderr, /b: the event 'go' from 'a' threw.*oops is not defined.*app\.mjs:5/s);
 });
 
-test('run warns of a dead letter, and of a gap after older data is restored', async (t) => {
+test('run warns of a dead letter, and of a gap after a receiver has lost its data', async (t) => {
   const cwd = projectWith(t, {
     'app.mjs': `import { defineSystem, peer } from 'conclave/system';
     import { createMachine, sendTo } from 'xstate';
@@ -91,11 +91,9 @@ test('run warns of a dead letter, and of a gap after older data is restored', as
   });
   const words = 'run app.mjs --no-http --share-threads --duration 0 --data data'.split(' ');
   t.match((await conclave(words, { cwd })).stderr, /b: .*'fail'.*dead letter/);
-  const receiver = join(cwd, 'data', 'actors', 'b');
-  cpSync(receiver, join(cwd, 'older'), { recursive: true });
-  await conclave(words, { cwd });
-  rmSync(receiver, { recursive: true });
-  renameSync(join(cwd, 'older'), receiver);
+  for (const path of ['actors/b', 'log-ids/b.actor']) {
+    rmSync(join(cwd, 'data', path), { recursive: true });
+  }
   t.match((await conclave(words, { cwd })).stderr, /b: 'b' has older data than before/);
 });
 

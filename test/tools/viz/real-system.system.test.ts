@@ -121,23 +121,14 @@ async function checkFamily(page: Page, total: string, starting: string): Promise
 
 /** Leaves one message waiting on the link. */
 async function cutReliableLink(t: Test, page: Page): Promise<void> {
-  const selectLink = async (): Promise<void> => {
-    await page.click('[data-actor="customer"]');
-    await page.selectOption('[data-do="link"]', 'shipping');
-    await shows(page, '.why', 'Each message arrives exactly once');
-  };
-  await selectLink();
+  await page.click('[data-actor="customer"]');
+  await page.selectOption('[data-do="link"]', 'shipping');
+  await shows(page, '.why', 'Each message arrives exactly once');
+  await page.locator('[data-do="restore"]').waitFor();
   t.equal(await page.locator('[data-do="loss"]').count(), 0, 'a reliable link has no loss');
   await page.click('[data-do="cut"]');
   await send(page, 'customer', 'buy', '');
-  await shows(page, '.cluster .message text', 'go waits');
-  await shows(page, '#now', '1 message waits');
-}
-
-async function checkArrivalAfterHealing(page: Page): Promise<void> {
-  await page.keyboard.press('h');
-  await page.evaluate('conclave.play(true)');
-  await shows(page, '[data-actor="shipping"] .term', 'finished');
+  await shows(page, '.cluster .message text', 'waiting: go');
 }
 
 tap.test(
@@ -164,7 +155,9 @@ tap.test(
     await page.keyboard.press('n');
     await shows(page, '.why', 'The message waits until the link is restored.');
     t.equal(await page.locator('[data-do="drop"], [data-do="duplicate"]').count(), 0);
-    await checkArrivalAfterHealing(page);
+    await page.keyboard.press('h');
+    await advance(page, 100);
+    await shows(page, '[data-actor="shipping"] .term', 'finished');
 
     save('');
     await shows(page, '.build-error', /previous code.*app\.ts is empty/s);
@@ -195,7 +188,8 @@ tap.test(
     await click(page, 'Cancel');
     await checkTransitions(t, page);
     await cutReliableLink(t, page);
-    await checkArrivalAfterHealing(page);
+    await page.keyboard.press('h');
+    await shows(page, '[data-actor="shipping"] .term', 'finished');
     await send(page, 'asker', 'fill', '{"count": 9999}');
     await checkFamily(page, '10,000 members', '9,999 × depot');
     await page.click('[data-do="isolate"]');

@@ -6,6 +6,7 @@ import { peer } from '../../../src/services/system/messaging/peers.js';
 import type { SimAction } from '../../../src/tools/sim/index.js';
 import { recordRun } from '../../../src/tools/sim/story/recorded-run.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
+import { systemFaultText } from '../../../src/tools/viz/model/fault-text.js';
 import { healingActions } from '../../../src/tools/viz/model/healing.js';
 import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
 import { systemNowText } from '../../../src/tools/viz/model/now-text.js';
@@ -100,6 +101,22 @@ test('a reliable message cannot be dropped, and its link reports no loss', async
   heal(player);
   player.act({ type: 'lose', from: '*', to: '*', ppm: 900_000 });
   t.match(linkText(player, 'shop', 'bank'), 'can reach each other');
+});
+
+test('the settings of a link on threads are described in words', async (t) => {
+  const link = { from: 'a', to: 'b' };
+  const none = { dropPpm: 0, delay: { kind: 'none' } };
+  const slow = { delay: { kind: 'constant', micros: 50_000 } };
+  const texts = [
+    systemFaultText('links', { settings: { ...none, dropPpm: 300_000 } }),
+    systemFaultText('links', { settings: none }),
+    systemFaultText('link', { ...link, settings: slow }),
+  ];
+  t.same(texts, [
+    'all lossy links lose 30% of messages',
+    'all links are set to no loss or delay',
+    'the link from a to b takes 50 ms',
+  ]);
 });
 
 test('a recording of the search says which links are reliable', async (t) => {

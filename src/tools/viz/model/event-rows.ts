@@ -116,7 +116,8 @@ function isWanted(recording: Recording, event: TraceEvent, at: number, filter: R
   const { groups, actor, words } = filter;
   const group = groupIn(recording, event);
   if (group === undefined || !groups.has(group) || isLostAtOnce(recording, event, at)) return false;
-  const isTraffic = event.type === 'send' || event.type === 'deliver';
+  const isStray = event.type === 'drop' && event.reason === 'stray';
+  const isTraffic = event.type === 'send' || event.type === 'deliver' || isStray;
   const flight = isTraffic ? recording.flights.find(event.message, at + 1) : undefined;
   // The row of the step that handles the message covers its delivery.
   if (flight?.isInternal || (event.type === 'deliver' && flight?.isOwn)) return false;
@@ -152,6 +153,9 @@ function read(recording: Recording, event: TraceEvent, at: number): string {
   if (event.type === 'send') return `sends to ${to}: ${words}`;
   if (recording.waitsInMailbox(event, at + 1)) return `is paused, so ${words} from ${from} waits`;
   if (event.type === 'deliver') return `receives from ${from}: ${words}`;
+  if (event.reason === 'stray' && flight?.eventType !== undefined) {
+    return `ignores ${words} from ${from}, because the call has already ended`;
+  }
   if (event.reason === 'gone' && recording.flights.isRepeatedCall(event)) {
     return `${to} is down, so ${from} repeats ${words} if ${to} restarts in time`;
   }

@@ -76,7 +76,7 @@ export class FaultLinks {
   }
 }
 
-function impairmentIn(settings: unknown): Partial<Impairment> {
+export function impairmentIn(settings: unknown): Partial<Impairment> {
   const { dropPpm, delay } = recordOf(settings);
   const delayMicros = delay === undefined ? undefined : delayOf(recordOf(delay));
   return {

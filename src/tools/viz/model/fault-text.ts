@@ -1,5 +1,6 @@
 /** Describes injected faults, for example `the link from n1 to n3 is cut`. */
 import type { Address, Micros } from '../../../../actors/ports.js';
+import { impairmentIn } from './fault-links.js';
 import { durationText, listText } from './words.js';
 
 interface Detail {
@@ -69,7 +70,25 @@ export function faultText(fault: string, detail: unknown): string {
 
 /** Like `faultText`, for a user's system, whose reliable links lose no messages. */
 export function systemFaultText(fault: string, detail: unknown): string {
-  const { from, to, ppm = 0 }: Detail = Object(detail);
-  if (fault !== 'lose' || from !== '*' || to !== '*') return faultText(fault, detail);
+  const link: Detail = Object(detail);
+  if (fault === 'lose') return lossText(link, link.ppm ?? 0);
+  if (fault !== 'link' && fault !== 'links') return faultText(fault, detail);
+  // On threads, one event has all changed settings.
+  const { dropPpm, delayMicros } = impairmentIn(Object(detail).settings);
+  const loss = dropPpm ? [lossText(link, dropPpm)] : [];
+  const delay = delayMicros ? [faultText('slow', { ...ends(link), micros: delayMicros })] : [];
+  const removed = [dropPpm === 0 ? 'loss' : [], delayMicros === 0 ? 'delay' : []].flat();
+  if (loss.length + delay.length > 0) return [...loss, ...delay].join(', and ');
+  if (removed.length === 0) return faultText(fault, detail);
+  return `${linkText(link)} ${be(ends(link))} set to no ${removed.join(' or ')}`;
+}
+
+function ends({ from = '*', to = '*' }: Detail): Detail {
+  return { from, to };
+}
+
+function lossText(link: Detail, ppm: number): string {
+  const { from, to } = ends(link);
+  if (from !== '*' || to !== '*') return faultText('lose', { ...ends(link), ppm });
   return `all lossy links lose ${ppm / 10_000}% of messages`;
 }

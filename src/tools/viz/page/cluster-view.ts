@@ -17,7 +17,7 @@ import { ALL_CLIENTS, actorsShown, leaderOf, liveTabOf } from './focus.js';
 import { Islands } from './islands.js';
 import { LabelSpace } from './label-space.js';
 import { LinkLayer, pointOn, routeOf } from './link-layer.js';
-import { queuesAt, waitSuffix } from './message-queues.js';
+import { markerText, queuesAt } from './message-queues.js';
 import { pictureTypeOf } from './picture-view.js';
 import { type ActorFigure, presentationOf } from './presentation.js';
 import { textWidth } from './text-width.js';
@@ -223,14 +223,14 @@ export class ClusterView implements View {
       set(shape, 'd', isLost ? LOST_SHAPE : SHAPES[eventType ? 'ack' : family]);
       const isNamed = eventType && (at < LABELS.count || flight === selected);
       const name = isNamed
-        ? abbreviate(textOf(flight).title, LABELS.letters) + waitSuffix(queue)
+        ? markerText(abbreviate(textOf(flight).title, LABELS.letters), queue)
         : '';
       const offset = isNamed ? space.claim({ x, y }, textWidth(name)) : undefined;
       const label = shape.nextElementSibling as SVGElement;
       setText(label, offset ? name : '');
       if (offset) set(label, 'transform', `translate(${offset.x.toFixed(1)} ${offset.y})`);
       set(figure, 'style', `--c: ${isLost ? 'var(--bad)' : colour}`);
-      const words = `${flight.from} to ${flight.to}: ${textOf(flight).title}${waitSuffix(queue)}`;
+      const words = `${flight.from} to ${flight.to}: ${markerText(textOf(flight).title, queue)}`;
       set(figure, 'aria-label', words);
       setText(figure.lastElementChild as SVGElement, words);
     }

@@ -29,8 +29,8 @@ export function queuesAt(moment: Moment, selected: Flight | undefined): Map<Flig
   return queues;
 }
 
-/** Follows the type of the message that stands for the queue. */
-export function waitSuffix(queue: MessageQueue | undefined): string {
-  if (queue === undefined) return '';
-  return queue.count === 1 ? ' waits' : ` and ${numberText(queue.count - 1)} more wait`;
+/** `type` is that of the message that stands for the queue. */
+export function markerText(type: string, queue: MessageQueue | undefined): string {
+  if (queue === undefined) return type;
+  return `waiting: ${type}${queue.count === 1 ? '' : ` +${numberText(queue.count - 1)}`}`;
 }
