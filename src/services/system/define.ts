@@ -10,7 +10,8 @@ import type { SystemMigrate } from './deploys/migration.js';
 import { checkFields } from './fields.js';
 import { APPLICATION } from './messaging/addresses.js';
 import { checkConcurrency, checkRetries } from './promise-options.js';
-import { requestsOf, type SystemRequests } from './requests.js';
+import { type RequestsFor, requestsOf, type SystemRequests } from './requests.js';
+import type { IfStubName, StubInput } from './stub-types.js';
 import { assertRunnable } from './supported.js';
 
 type Machines = Readonly<Record<string, AnyStateMachine>>;
@@ -139,9 +140,9 @@ export type SystemCheck<M extends Machines = Machines, Memory = Any, Tools = unk
  *   return `the text of ${input.url}`;
  * };
  */
-export type SystemStub<Memory = Any, Tools = unknown> = (
+export type SystemStub<Memory = Any, Tools = unknown, Input = Any> = (
   tools: {
-    readonly input: Any;
+    readonly input: Input;
     /** The name of the invoking actor, or the address of the member. */
     readonly actor: string;
     readonly memory: Memory;
@@ -175,6 +176,27 @@ export interface CallbackTools {
   next(value: unknown): void;
   /** Ends an observable, which takes `onDone`. */
   complete(): void;
+}
+
+/** The stubs with these names, for a union of machines. The compiler infers `Names`. */
+export type StubsFor<Machine, Memory, Names extends string> = {
+  readonly [Name in Names]: NoInfer<
+    IfStubName<Machine, Name, SystemStub<Memory, CallbackTools, StubInput<Machine, Name>>>
+  >;
+};
+
+/** As for `createActor`, the input is required unless its type allows `undefined`. */
+type ActorOf<M extends AnyStateMachine> =
+  undefined extends InputFrom<M> ? SystemActor<M> : ActorWithInput<M>;
+type FamilyOf<M extends AnyStateMachine> =
+  undefined extends InputFrom<M> ? SystemFamily<M> : FamilyWithInput<M>;
+
+// With interfaces instead of intersections, the compiler's message starts with the missing field.
+interface ActorWithInput<M extends AnyStateMachine> extends SystemActor<M> {
+  readonly input: InputFrom<M>;
+}
+interface FamilyWithInput<M extends AnyStateMachine> extends SystemFamily<M> {
+  readonly input: InputFrom<M>;
 }
 
 /**
@@ -213,10 +235,12 @@ export interface SystemSource<
   M extends Machines = Machines,
   Memory = Any,
   F extends Machines = Machines,
-> extends Partial<Omit<SystemConfig<M, Memory>, 'invariant' | 'eventually' | 'stubs'>> {
-  readonly families?: { readonly [Name in keyof F]: SystemFamily<F[Name]> };
+  StubNames extends string = string,
+> extends Omit<SystemConfig<M, Memory>, 'actors' | 'invariant' | 'eventually' | 'stubs'> {
+  readonly actors?: { readonly [Name in keyof M]: ActorOf<M[Name]> };
+  readonly families?: { readonly [Name in keyof F]: FamilyOf<F[Name]> };
   /** The events that the application may send. The search sends them at any time, in any order. */
-  readonly requests?: SystemRequests;
+  readonly requests?: NoInfer<RequestsFor<M, F>>;
   /** Must hold after every step. */
   readonly invariant?: SystemCheck<M, Memory, FamilyTools<F>>;
   /** Must become true after the faults stop. */
@@ -228,7 +252,7 @@ export interface SystemSource<
   /** The model that the `call` and `return` events of the actors must fit, such as `models.kv`. */
   readonly linearizable?: Model<Any>;
   /** Replaces each invoke, by the name of its logic or by its id. */
-  readonly stubs?: Readonly<Record<string, SystemStub<Memory, CallbackTools>>>;
+  readonly stubs?: StubsFor<M[keyof M] | F[keyof F], Memory, StubNames>;
 }
 
 /**
@@ -299,7 +323,9 @@ export function defineSystem<
   M extends Machines = NoMachines,
   Memory = Record<string, Any>,
   F extends Machines = NoMachines,
->(config: SystemSource<M, Memory, F>): SystemDefinition<M, F> {
+  StubNames extends string = string,
+>(config: SystemSource<M, Memory, F, StubNames>): SystemDefinition<M, F>;
+export function defineSystem(config: SystemSource): SystemDefinition {
   checkFields('defineSystem', config, SYSTEM_FIELDS);
   const { actors = {}, families = {} } = config;
   const names = [...Object.keys(actors), ...Object.keys(families)];
@@ -326,7 +352,7 @@ export function defineSystem<
   checkConcurrency(machines, config.concurrency ?? {});
   checkFaults(config.faults ?? {}, names);
   requestsOf(config);
-  return { ...config, actors, [SYSTEM]: true } as unknown as SystemDefinition<M, F>;
+  return { ...config, actors, [SYSTEM]: true } as unknown as SystemDefinition;
 }
 
 export function isSystem(value: unknown): value is SystemDefinition {

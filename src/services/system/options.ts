@@ -8,11 +8,13 @@ import type {
   Observer,
   SnapshotFrom,
   StateValue,
+  StateValueFrom,
 } from 'xstate';
 import type { ActorSystemOptions, ThreadOptions } from '../../runtime/host/system-options.js';
 import type { Abortable } from '../../runtime/support/aborted.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
+import type { StatePath } from '../durable/definition.js';
 import type { SystemHealth } from './application/health.js';
 import type { ActorInspection, ActorTimer } from './application/inspection.js';
 import type { SystemDefinition } from './define.js';
@@ -88,12 +90,12 @@ export interface EventOptions extends CallOptions {
  * @example
  * const options: MemberListOptions = { state: 'paying', limit: 50 };
  */
-export interface MemberListOptions extends CallOptions {
+export interface MemberListOptions<State = StateValue> extends CallOptions {
   /**
    * Lists only the members whose snapshot `matches` this state. It omits failed members, unless
    * `status` is `failed`.
    */
-  readonly state?: StateValue | undefined;
+  readonly state?: State | undefined;
   readonly status?: MemberStatus['status'] | undefined;
   /** The most members to list; default: no limit. */
   readonly limit?: number | undefined;
@@ -187,7 +189,10 @@ export interface RemoteRef<M extends AnyStateMachine = AnyStateMachine> {
   readonly name: string;
   /** Resolves when the actor has handled the event and, with `persist`, has stored the step. */
   send(event: EventFromLogic<M>, options?: EventOptions): Promise<void>;
-  /** Resolves with the first event that an actor sends to this event's sender. */
+  /**
+   * Resolves with the first event that an actor sends to this event's sender. The caller may give
+   * the type of that event as `Reply`, which is not checked at run time.
+   */
   ask<Reply = AnyEventObject>(event: EventFromLogic<M>, options?: EventOptions): Promise<Reply>;
 }
 
@@ -256,9 +261,14 @@ export interface FamilyRef<M extends AnyStateMachine = AnyStateMachine> {
   /** Returns a reference, and creates nothing. Throws `USAGE` if the key is too long. */
   get(key: string): MemberRef<M>;
   /** Lists the members that the options select, sorted by key, with their states. */
-  list(options: MemberListOptions & ListSelection): Promise<ListedMember[]>;
+  list<const State extends StateValue = never>(
+    options: MemberListOptions<StateIn<M, State>> & ListSelection,
+  ): Promise<ListedMember[]>;
   /** Lists all members, sorted by key. A `failed` member has crashed too often. */
-  list(options?: CallOptions): Promise<{ key: string; status: MemberStatus['status'] }[]>;
+  // These options include `state`, so that the compiler reports a wrong state for each signature.
+  list<const State extends StateValue = never>(
+    options?: MemberListOptions<StateIn<M, State>>,
+  ): Promise<{ key: string; status: MemberStatus['status'] }[]>;
   /** Counts the members in each state. A failed member counts only in `total` and `failed`. */
   count(options?: CallOptions): Promise<MemberCounts>;
   /**
@@ -318,6 +328,14 @@ type ListSelection =
   | Record<'status', unknown>
   | Record<'limit', unknown>
   | Record<'cursor', unknown>;
+/** A state of the machine. A `string` that is not a literal is checked only at run time. */
+type StateIn<M extends AnyStateMachine, Given> = string extends Given
+  ? StateValue | Given
+  : StateValueFrom<M> | StatePath<M>;
+/** The machines of all actors and families, as a union. */
+export type MachinesIn<S extends SystemDefinition> = MachineOf<
+  S['actors'][keyof S['actors']] | FamiliesOf<S>[keyof FamiliesOf<S>]
+>;
 type FamiliesOf<S extends SystemDefinition> = NonNullable<S['families']>;
 type MachineOf<T> = T extends { readonly machine: infer M extends AnyStateMachine } ? M : never;
 type NameIn<S extends SystemDefinition> = (keyof S['actors'] | keyof FamiliesOf<S>) & string;

@@ -1,5 +1,5 @@
 /** The field `requests` of a system: the events that the search sends, as the application would. */
-import type { AnyEventObject } from 'xstate';
+import type { AnyActorLogic, AnyEventObject, EventFromLogic } from 'xstate';
 import type { Address } from '../../../actors/ports.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
 import { checkFields, typeOf } from './fields.js';
@@ -40,6 +40,37 @@ export type SystemRequests = Readonly<
   >
 >;
 
+/** `SystemRequests` for these actors and families, with the events of each machine. */
+export type RequestsFor<Actors, Families> = {
+  readonly [Name in keyof Actors | keyof Families]?:
+    | ActorRequests<Named<Actors, Name>>
+    | FamilyRequests<Named<Families, Name>>;
+};
+
+/** The machines with this name. For an index signature, `Name` is `string` or `number`. */
+type Named<Machines, Name> = Machines[(number extends Name ? string : Name) & keyof Machines];
+
+type ActorRequests<Machine> = [Machine] extends [never] ? never : readonly RequestFor<Machine>[];
+
+type FamilyRequests<Machine> = [Machine] extends [never]
+  ? never
+  : { readonly keys: readonly string[]; readonly events: readonly RequestFor<Machine>[] };
+
+type RequestFor<Machine> = Machine extends AnyActorLogic
+  ? string extends EventFromLogic<Machine>['type']
+    ? SystemRequest
+    : EventOrType<EventFromLogic<Machine>> | WrappedRequest<EventOrType<EventFromLogic<Machine>>>
+  : never;
+
+interface WrappedRequest<Event> extends RequestOptions {
+  readonly send: Event;
+}
+
+/** The type alone stands for an event that needs no other field. */
+type EventOrType<Event> = Event extends { type: infer Type }
+  ? Event | ({ type: Type } extends Event ? Type : never)
+  : never;
+
 /** One event for one actor or member. */
 export interface ListedRequest {
   /** The name of the actor or the family. */
@@ -58,7 +89,7 @@ export interface ListedRequest {
 interface RequestingSystem {
   readonly actors?: object;
   readonly families?: object;
-  readonly requests?: SystemRequests;
+  readonly requests?: object;
 }
 
 const REQUEST_FIELDS = { send: undefined, times: 'number', as: 'string', create: 'boolean' };

@@ -5,12 +5,14 @@ import { usage } from '../../runtime/support/errors.js';
 import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import { checkThreadOptions } from '../../runtime/system/system-names.js';
 import {
+  type CheckTools,
   isSystem,
+  type StubsFor,
   type SystemDefinition,
-  type SystemSource,
 } from '../../services/system/define.js';
 import type {
   CloseOptions,
+  MachinesIn,
   RunningSystem,
   SystemOptions,
   ThreadsOnly,
@@ -28,10 +30,12 @@ const ADVANCE_MS_MAX = 2 ** 52 / 1000;
  * @example
  * const options: TestSystemOptions = { stubs: { charge: async () => 'ok' } };
  */
-export interface TestSystemOptions
-  extends Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit'> {
+export interface TestSystemOptions<
+  S extends SystemDefinition = SystemDefinition,
+  StubNames extends string = string,
+> extends Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit'> {
   /** These take precedence over the module's stubs. The stub of a promise may be asynchronous. */
-  readonly stubs?: SystemSource['stubs'];
+  readonly stubs?: StubsFor<MachinesIn<S>, CheckTools['memory'], StubNames>;
 }
 
 /**
@@ -60,9 +64,9 @@ const OPTIONS: NamesOf<TestSystemOptions> = { stubs: 0, supervision: 0, onSnapsh
  * console.log((await system.actors.light.getSnapshot()).value); // on
  * await system.close();
  */
-export function testSystem<S extends SystemDefinition>(
+export function testSystem<S extends SystemDefinition, StubNames extends string = string>(
   definition: S,
-  options: TestSystemOptions = {},
+  options: TestSystemOptions<NoInfer<S>, StubNames> = {},
 ): TestSystem<S> {
   if (!isSystem(definition)) {
     throw usage('testSystem needs the result of defineSystem; import the module, and pass that');

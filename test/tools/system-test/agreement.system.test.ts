@@ -161,6 +161,7 @@ agree('list, count, inspect and timers', async (t, { actors, families, kill, rej
   t.match(await orders.list({ ...FOREVER, state: 'open', cursor: 'order#a' }), [{ key: 'c' }]);
   t.match(await orders.list({ ...FOREVER, status: 'done' }), [{ key: 'b', state: 'paid' }]);
   t.match(await orders.count(FOREVER), { total: 3, failed: 0, states: { open: 2, paid: 1 } });
+  // @ts-expect-error: the machine has no such state.
   await rejects(orders.list({ state: 'opened' }), 'USAGE');
   await rejects(orders.get('d').retry(FOREVER), 'NOT_FOUND');
   const [timer] = await orders.get('a').timers(FOREVER);
