@@ -1,6 +1,7 @@
 /**
  * Writes `dist/.npmignore`, which selects the built files of the package. It leaves out the tests,
  * the code that only browsers run, and the declarations that no entry point reaches.
+ * `src/tools/cli/init-pack.ts` reads these rules too, so teach it any new kind of rule.
  */
 import { writeFileSync } from 'node:fs';
 import { posix } from 'node:path';

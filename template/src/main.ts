@@ -11,7 +11,8 @@ const module = new URL('./shop.js', import.meta.url);
 const system = await startSystem<typeof shop>({ module, dataDir: 'data' });
 
 // GET /orders/ID, POST /orders/ID/add?cents=300 and POST /orders/ID/pay.
-async function handle({ method, url = '' }: IncomingMessage): Promise<[number, object]> {
+async function handle(request: IncomingMessage): Promise<[number, object]> {
+  const { method, url = '', headers } = request;
   const { pathname, searchParams } = new URL(url, 'http://localhost');
   const [, id, type] = /^\/orders\/([\w-]{1,64})(?:\/(add|pay))?$/.exec(pathname) ?? [];
   if (!id || method !== (type ? 'POST' : 'GET')) return [404, { error: 'no such route' }];
@@ -22,18 +23,23 @@ async function handle({ method, url = '' }: IncomingMessage): Promise<[number, o
       return [400, { error: 'cents must be a whole number from 1' }];
     }
     const event: OrderEvent = type === 'add' ? { type, cents } : { type: 'pay' };
-    await order.send(event, { strict: true, create: type === 'add' });
+    // A client can safely retry a request with the same key: the order applies the event once.
+    const idempotencyKey = headers['idempotency-key']?.toString();
+    await order.send(event, { strict: true, create: type === 'add', idempotencyKey });
   }
   const snapshot = await order.getSnapshot();
   if (snapshot === undefined) return [404, { error: 'no such order' }];
   return [200, { state: snapshot.value, ...snapshot.context }];
 }
 
+function failure(error: Error & { code?: string; reason?: RejectionReason }): [number, object] {
+  // USAGE means that the client's key is malformed, or belongs to another event.
+  const status = error.reason ? STATUS[error.reason] : error.code === 'USAGE' ? 400 : 500;
+  return [status, { error: error.message }];
+}
+
 const server = createServer(async (request, response) => {
-  const [status, body] = await handle(request).catch(
-    (error: Error & { reason?: RejectionReason }) =>
-      [error.reason ? STATUS[error.reason] : 500, { error: error.message }] as const,
-  );
+  const [status, body] = await handle(request).catch(failure);
   response.writeHead(status, { 'content-type': 'application/json' });
   response.end(`${JSON.stringify(body)}\n`);
 });
@@ -41,7 +47,7 @@ const server = createServer(async (request, response) => {
 server.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1', () => {
   const order = `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders/A`;
   console.log(`The shop is running. Try:
-  curl -X POST "${order}/add?cents=300"
+  curl -X POST -H "Idempotency-Key: item-1" "${order}/add?cents=300"
   curl -X POST "${order}/pay"
   curl "${order}"`);
 });

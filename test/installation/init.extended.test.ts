@@ -1,5 +1,5 @@
 /** Creates projects with `conclave init` from each form of installation, and uses them. */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   cpSync,
@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { until } from '../until.js';
 import {
@@ -28,6 +28,7 @@ file.setTimeout(0);
 
 const NO_TIMEOUT = { timeout: 0 };
 const INSTALL = ['install', '--prefer-offline', '--no-audit', '--no-fund'];
+const PNPM = 'pnpm@12.31.0';
 const RUNNERS = ['vitest@4.1.12', 'tap@21.8.0', 'clock-mock@2.0.4'];
 
 const folder = mkdtempSync(join(tmpdir(), 'conclave-init-test-'));
@@ -44,20 +45,25 @@ async function create(t: Test, { entry }: Pick<Installation, 'entry'>, project: 
 }
 
 /** Runs a server until `use` has finished, and stops it as Ctrl-C does. */
-async function serving(words: string[], use: (url: string) => Promise<void>): Promise<void> {
+async function serving(
+  words: string[],
+  use: (url: string, child: ChildProcess) => Promise<void>,
+): Promise<void> {
   const [program = '', ...rest] = words;
   const env = { ...process.env, NODE_OPTIONS: '', PORT: '0' };
   const child = spawn(program, rest, { cwd: shop, env, detached: true });
-  const closed = once(child, 'close');
+  // The event follows the end of every process that has inherited the output.
+  let isClosed = false;
+  const closed = once(child, 'close').then(() => (isClosed = true));
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (it) => (output += it));
   const urlOf = () => /(http:\/\/127\.0\.0\.1:\d+[^\s"]*?)(\/add|\s)/.exec(output)?.[1];
   try {
-    await until(async () => urlOf() !== undefined || child.exitCode !== null);
-    if (child.exitCode !== null) throw new Error(output);
-    await use(urlOf() as string);
+    await until(async () => urlOf() !== undefined || isClosed);
+    if (isClosed) throw new Error(output);
+    await use(urlOf() as string, child);
   } finally {
-    if (child.exitCode === null) process.kill(-(child.pid as number), 'SIGINT');
+    if (!isClosed) process.kill(-(child.pid as number), 'SIGINT');
     await closed;
   }
 }
@@ -81,7 +87,30 @@ test('its types are strict, and its server runs before and after tsc', NO_TIMEOU
   await serving([process.execPath, 'dist/main.js'], async (order) => {
     const read = async () => (await (await fetch(order)).json()) as { state: string };
     await until(async () => (await read()).state === 'paid');
-    t.same(await read(), { state: 'paid', id: 'A', total: 300, paid: 300 });
+    t.same(await read(), { state: 'paid', total: 300, paid: 300 });
+  });
+});
+
+test('its server applies a key once, and stops when npm gets SIGTERM', NO_TIMEOUT, async (t) => {
+  const add = async (url: string, key: string, cents: number) => {
+    const options = { method: 'POST', headers: { 'Idempotency-Key': key } };
+    const response = await fetch(`${url}-keyed/add?cents=${cents}`, options);
+    return [response.status, ((await response.json()) as { total?: number }).total];
+  };
+  await serving(['npm', 'start'], async (url, npm) => {
+    t.same(await add(url, 'a', 300), [200, 300]);
+    t.same(await add(url, 'a', 300), [200, 300]);
+    t.same(await add(url, 'a', 500), [400, undefined], 'the key belongs to another event');
+    t.same(await add(url, '', 500), [400, undefined], 'the key is empty');
+    const closed = once(npm, 'close');
+    npm.kill('SIGTERM');
+    t.same(await once(npm, 'exit'), [0, null]);
+    await t.rejects(fetch(url));
+    if (t.passing()) await closed;
+  });
+  await serving(['npm', 'start'], async (url) => {
+    t.same(await add(url, 'a', 300), [200, 300], 'the key survives a restart');
+    t.same(await add(url, 'b', 300), [200, 600]);
   });
 });
 
@@ -141,6 +170,48 @@ test('init works from a clone, and a failed write leaves no file', NO_TIMEOUT, a
   const refusal = { code: 1, stderr: /cannot write the project/ };
   await t.rejects(run(blocked, process.execPath, entry, 'init', '.'), refusal);
   t.same(readdirSync(blocked, { recursive: true }).sort(), ['src', 'vendor']);
+});
+
+test('git adds its tarball, pnpm installs it, and npm packs the same', NO_TIMEOUT, async (t) => {
+  const project = join(folder, 'monorepo/shop');
+  await run(folder, 'git', 'init', 'monorepo');
+  writeFileSync(join(folder, 'monorepo/.gitignore'), '*.tgz\nvendor/\n');
+  mkdirSync(join(clone, 'examples/bank/data'));
+  writeFileSync(join(clone, 'examples/bank/data/log'), 'the output of an example');
+  await run(folder, process.execPath, join(clone, 'dist/src/cli/start.js'), 'init', project);
+  await run(project, 'git', 'add', '--all');
+  const tarball = (await run(project, 'git', 'ls-files', 'vendor')).trim();
+  t.match(tarball, /^vendor\/conclave-.*\.tgz$/);
+
+  const registry = (await run(project, 'npm', 'config', 'get', 'registry')).trim();
+  const settings = ['--registry', registry, '--config.update-notifier=false'];
+  await run(project, 'npx', '--yes', PNPM, 'install', ...settings);
+  t.match(await run(project, 'npm', 'test'), /fail 0\n/);
+
+  // The first test has left the tarball of `npm pack` in the clone.
+  const filesOf = async (path: string) =>
+    (await run(folder, 'tar', 'tzf', path)).split('\n').sort();
+  t.same(await filesOf(join(project, tarball)), await filesOf(join(clone, basename(tarball))));
+});
+
+test('the documented upgrade replaces a Conclave of the same version', NO_TIMEOUT, async (t) => {
+  const guide = readFileSync(join(ROOT, 'docs/start/demo.md'), 'utf8');
+  const [commands = 'false'] = /rm vendor\/.*\n.*/.exec(guide) ?? [];
+  const { files: _, ...manifest } = JSON.parse(readFileSync(join(clone, 'package.json'), 'utf8'));
+  // A manifest and one file stand for the new build, which would take much longer to pack.
+  mkdirSync(join(folder, 'conclave'));
+  writeFileSync(
+    join(folder, 'conclave/package.json'),
+    JSON.stringify({ ...manifest, scripts: {} }),
+  );
+  writeFileSync(join(folder, 'conclave/README.md'), 'upgraded');
+  const project = join(folder, 'from clone');
+  const settings = ['npm_config_prefer_offline=true', 'npm_config_audit=false'];
+  await run(project, 'env', ...settings, 'sh', '-ec', commands);
+  const readme = () => readFileSync(join(project, 'node_modules/conclave/README.md'), 'utf8');
+  t.equal(readme(), 'upgraded');
+  await run(project, 'npm', 'ci', ...INSTALL.slice(1));
+  t.equal(readme(), 'upgraded', 'the lock file has the new tarball');
 });
 
 test('init works from a git URL', NO_TIMEOUT, async (t) => {

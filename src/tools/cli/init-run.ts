@@ -1,35 +1,41 @@
 /** `conclave init`: copies `template/` to a folder, and adds a manifest and a packed Conclave. */
-import { exec } from 'node:child_process';
-import {
-  closeSync,
-  lstatSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, lstatSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { removeFile, removeTree } from '../../runtime/storage/files/held-files.js';
+import { removeFile } from '../../runtime/storage/files/held-files.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { listOf } from '../../runtime/support/list-of.js';
 import type { ExitCode, Invocation } from './command.js';
+import { pack } from './init-pack.js';
 import { quoted } from './sim-story.js';
 
 /** The path is relative to this module's place in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../../', new URL(import.meta.url)));
 const TEMPLATE = ['src/shop.ts', 'src/main.ts', 'src/shop.test.ts', 'tsconfig.json'];
 const TSX_VERSION = '4.23.18';
+const GITIGNORE = `node_modules/
+dist/
+data/
+# Commit the packed Conclave, even if an enclosing repository ignores such files.
+!/vendor/
+!/vendor/*.tgz
+`;
+const PNPM_SETTINGS = `# tsx needs esbuild, which works without its install script.
+allowBuilds:
+  esbuild: false
+`;
+/**
+ * npm sends SIGTERM only to the script's shell, so the server must replace that shell. A shell
+ * without `exec`, such as cmd.exe, runs the second command instead.
+ */
+const START = 'exec node --import tsx src/main.ts || node --import tsx src/main.ts';
 
 type Files = Record<string, string | Uint8Array>;
 
 /** The fields of Conclave's own package.json that a project needs. */
 interface Manifest {
   readonly version: string;
+  readonly files: readonly string[];
   readonly dependencies: Readonly<Record<string, string>>;
   readonly devDependencies: Readonly<Record<string, string>>;
 }
@@ -47,7 +53,8 @@ export async function runInit({
     ...Object.fromEntries(TEMPLATE.map((it) => [it, readFileSync(join(ROOT, 'template', it))])),
     'package.json': `${JSON.stringify(manifestOf(folder, tarball, own), null, 2)}\n`,
     // npm would leave this file out of the packed template.
-    '.gitignore': 'node_modules/\ndist/\ndata/\n',
+    '.gitignore': GITIGNORE,
+    'pnpm-workspace.yaml': PNPM_SETTINGS,
   };
   const names = [...Object.keys(files), tarball];
   const existing = names.filter((it) => exists(join(folder, it)));
@@ -56,7 +63,12 @@ export async function runInit({
     throw new ConclaveError('OUTPUT', `${problem}; choose another folder`);
   }
   output.note(`Packing Conclave ${own.version}…`);
-  writeAll(folder, { ...files, [tarball]: await pack(signal) });
+  const packed = await pack(ROOT, own.files).catch((cause: unknown) => {
+    const problem = `cannot pack Conclave from ${ROOT}: ${messageOf(cause)}`;
+    throw new ConclaveError('OUTPUT', `${problem}; install Conclave again`, { cause });
+  });
+  signal.throwIfAborted();
+  writeAll(folder, { ...files, [tarball]: packed });
   output.report({ folder: resolve(folder), files: names });
   const changeFolder = resolve(folder) === resolve('.') ? '' : `  cd ${quoted(folder)}\n`;
   output.print(`Created a project in ${folder}. Its system is in src/shop.ts. Next:
@@ -83,7 +95,7 @@ function manifestOf(folder: string, tarball: string, own: Manifest): object {
     private: true,
     type: 'module',
     scripts: {
-      start: 'node --import tsx src/main.ts',
+      start: START,
       test: 'tsx --test src/*.test.ts',
       search: 'conclave sim src/shop.ts',
       play: 'conclave playground src/shop.ts',
@@ -109,23 +121,6 @@ function exists(path: string): boolean {
     return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
   } catch {
     return false;
-  }
-}
-
-/** Returns the tarball of the running build. */
-async function pack(signal: AbortSignal): Promise<Uint8Array> {
-  const folder = mkdtempSync(join(tmpdir(), 'conclave-init-'));
-  // On Windows, npm needs a shell. The path is in the environment, so that it needs no quoting.
-  const env = { ...process.env, npm_config_pack_destination: folder };
-  try {
-    await promisify(exec)('npm pack --ignore-scripts --loglevel=error', { cwd: ROOT, env, signal });
-    return readFileSync(join(folder, readdirSync(folder)[0] as string));
-  } catch (cause) {
-    signal.throwIfAborted();
-    const problem = `cannot pack Conclave from ${ROOT}; check that 'npm pack' works there`;
-    throw new ConclaveError('OUTPUT', `${problem}\n${messageOf(cause).trim()}`, { cause });
-  } finally {
-    removeTree(folder);
   }
 }
 

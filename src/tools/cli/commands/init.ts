@@ -10,8 +10,9 @@ export const init = {
   notes: [
     'The project has scripts to start, test, search and play its system. If the folder already ' +
       'has one of the files, the command writes nothing.',
-    "Conclave is not on npm, so the command packs the running version into vendor/ with 'npm " +
-      "pack'. Commit that file with the project.",
+    'Conclave is not on npm, so the command packs the running version into vendor/. Commit ' +
+      "that file with the project. To upgrade, put another tarball there, and run 'npm install " +
+      "./vendor/FILE'. A plain 'npm install' ignores a replaced tarball of the same version.",
   ],
   examples: [{ line: 'init ../shop', does: 'create the project in ../shop' }],
 } satisfies CommandHelp;
