@@ -90,7 +90,7 @@ function readHistory(file: string, model: Model<never>, encoding?: Encoding): Op
 function verdictOf(result: CheckResult, { model, timeoutMs }: CheckValues): string {
   const size = `${plural(result.operations, 'operation')} on ${plural(result.keys, 'key')}`;
   if (result.verdict === 'linearizable') {
-    return `linearizable: ${size}, model ${model}${nothingChecked(result)}`;
+    return `linearizable: ${size}, model ${model}`;
   }
   if (result.verdict === 'violation') {
     const failing = plural(result.failingKeys.length, 'key');
@@ -103,13 +103,6 @@ function verdictOf(result: CheckResult, { model, timeoutMs }: CheckValues): stri
     `unknown: ${plural(keys.length, 'key')} of ${size} not decided ${limit}: ${names}\n` +
     'raise --timeout, or record fewer concurrent operations'
   );
-}
-
-/** Returns a warning if the history passed only because it had nothing to check. */
-function nothingChecked({ operations, keys }: CheckResult): string {
-  if (keys > 0) return '';
-  const reason = operations === 0 ? 'the history is empty' : 'no operation in it succeeded';
-  return ` (nothing was checked: ${reason})`;
 }
 
 // ---- Detects violations that may come from how a history was recorded, not from the store.

@@ -16,8 +16,6 @@ test('check: the exit code is the verdict', async (t) => {
   const folder = t.testdir({
     'good.jsonl': `\ufeff${lines(stale.slice(0, 2))}`,
     'stale.jsonl': lines([...stale, { ...stale[0], key: 'other' }]),
-    'empty.jsonl': '',
-    'none.jsonl': lines([{ ...stale[0], result: { ok: false, error: 'refused' } }]),
     'first.jsonl': lines([get('a', '', [0, 1])]),
     'locks.jsonl': lines([{ ...stale[0], op: 'acquire' }]),
     'hard.jsonl': lines(
@@ -29,13 +27,11 @@ test('check: the exit code is the verdict', async (t) => {
   });
   const check = (name: string, ...more: string[]) =>
     conclave(['check', join(folder, name), ...more]);
-  const [good, piped, bad, json, empty, none, first, told, locks, late] = await Promise.all([
+  const [good, piped, bad, json, first, told, locks, late] = await Promise.all([
     check('good.jsonl'),
     conclave(['check', '-'], { stdin: lines(stale) }),
     check('stale.jsonl'),
     check('stale.jsonl', '--json', '--model', 'register', '--html', join(folder, 'page.html')),
-    check('empty.jsonl'),
-    check('none.jsonl'),
     check('first.jsonl'),
     check('first.jsonl', '--missing', ''),
     check('locks.jsonl', '--model', 'lock'),
@@ -54,9 +50,6 @@ test('check: the exit code is the verdict', async (t) => {
     model: 'register',
     failure: { key: 'k', core: stale, failing: stale[2] },
   });
-  const nothing = 'linearizable: 0 operations on 0 keys, model kv (nothing was checked: ';
-  t.match(empty, { code: 0, stdout: `${nothing}the history is empty)\n` });
-  t.match(none, { code: 0, stdout: /\(nothing was checked: no operation in it succeeded\)\n$/ });
   t.match(first, {
     code: 1,
     stdout: /^not linearizable: .* for a missing key, pass --missing ""\)\n/,

@@ -104,7 +104,7 @@ test('sim: durable statecharts and state machines do no real I/O either', async 
   const stubbed = await sim(t, workflowWith(WRITE, stubs), ...FEW);
   t.same([stubbed.code, stubbed.written], [0, []]);
   const machine = `export default () => ({ apply() { ${WRITE} }, snapshot: () => 0, restore() {} });
-    export const operations = () => ({ add: 1 });`;
+    export const operations = () => [{ add: 1 }];`;
   const replicated = await sim(t, machine, ...FEW);
   t.same([replicated.code, replicated.written], [1, []]);
   t.match(replicated.all, /apply\(\) changes a file/);

@@ -120,7 +120,8 @@ export interface Outcome {
   readonly invokes: readonly number[];
 }
 
-const ASKER = new RegExp(`${APPLICATION}#\\d+`, 'g');
+/** The sender of an ask. In the key of a member, its `#` is escaped. */
+const ASKER = new RegExp(`${APPLICATION}(#|%23)\\d+`, 'g');
 const NO_EFFECTS = { sends: [], calls: [], timers: [], invokes: [] };
 const NO_COUNTS = { randomSteps: 0, idCount: 0, keyCount: 0 };
 const THROWN: Outcome = { ...NO_EFFECTS, key: '', local: undefined };
@@ -380,7 +381,9 @@ export class LocalSteps {
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
       this.#attempt.hold(key + viewKey);
       const askers = `${this.#attempt.names[actor]} ${key}`.match(ASKER) ?? [];
-      this.#attempt.hasStoredAsker ||= askers.some((it) => this.#repeatedAskers.has(it));
+      this.#attempt.hasStoredAsker ||= askers.some((it) =>
+        this.#repeatedAskers.has(decodeURIComponent(it)),
+      );
       const counts = { randomSteps, idCount, keyCount };
       const micros = Math.ceil(1000 * (this.#specOf(actor).expireAfterMs ?? Infinity));
       const expiry = snapshot.status === 'done' && micros < DELAY_MICROS_MAX ? micros : undefined;
