@@ -123,7 +123,8 @@ export const EXCEPTIONS = [
     files: ['src/runtime/support/long-task.ts'],
   },
   {
-    reason: 'Each variable holds a function that a thread sets once, or that a run sets and resets.',
+    reason:
+      'Each variable holds a function that a thread sets once, or that a run sets and resets.',
     names: ['module state'],
     files: ['src/tools/sim/user-steps.ts', 'src/runtime/xstate/plain-action.ts'],
   },

@@ -3,7 +3,7 @@ import { relative } from 'node:path';
 import { framesOf } from '../../runtime/loader/diagnosis.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { isConclave, isLibrary } from '../../runtime/loader/sources.js';
-import { redirectBuiltIns } from '../../runtime/platform/node-globals.js';
+import { redirectBuiltIns } from '../../runtime/support/node-globals.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { type LoadInput, loadSimulated } from '../system-sim/clock.js';
 import type { LoadReads } from '../system-sim/exhaustive/exploration.js';

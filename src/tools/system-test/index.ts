@@ -1,8 +1,8 @@
 /** `conclave/testing`: runs a system on the test's own thread, in virtual time. */
 import '../../runtime/host/refuse-bundling.js';
-import { redirectBuiltIns } from '../../runtime/platform/node-globals.js';
 import { usage } from '../../runtime/support/errors.js';
 import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
+import { redirectBuiltIns } from '../../runtime/support/node-globals.js';
 import { checkThreadOptions } from '../../runtime/system/system-names.js';
 import {
   type CheckTools,

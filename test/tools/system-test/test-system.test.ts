@@ -214,10 +214,12 @@ test('testSystem: a full mailbox rejects a call, as on a thread', async (t) => {
 test('testSystem: node:crypto is seeded, and a stub replaces a plain action', async (t) => {
   const run = async () => {
     const mailed: string[] = [];
-    const machine = setup({ actions: { mail: () => t.fail('the real action ran') } }).createMachine({
-      context: () => ({ id: `${randomUUID()} ${randomBytes(4).toString('hex')}` }),
-      on: { pay: { actions: 'mail' } },
-    });
+    const machine = setup({ actions: { mail: () => t.fail('the real action ran') } }).createMachine(
+      {
+        context: () => ({ id: `${randomUUID()} ${randomBytes(4).toString('hex')}` }),
+        on: { pay: { actions: 'mail' } },
+      },
+    );
     const mail = ({ context }: { context: { id: string } }) => void mailed.push(context.id);
     const { a, close } = single(machine, {}, { stubs: { mail } } as never);
     await a.send(pay);

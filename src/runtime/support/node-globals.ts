@@ -1,7 +1,7 @@
 /** Lets a simulation decide the clocks and the random values of Node.js's own modules. */
 import crypto, { webcrypto } from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
-import { hrtimeNanos } from '../support/timers.js';
+import { hrtimeNanos } from './timers.js';
 
 /** `getRandomValues` refuses a larger array. */
 const RANDOM_BYTES_MAX = 65_536;
