@@ -6,9 +6,9 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { SCENARIOS, simulate } from '../src/tools/sim/index.js';
-import { steadyPlan } from '../src/tools/sim/scenarios/raft/plan.js';
-import { raftScenarioWith } from '../src/tools/sim/scenarios/raft/raft.js';
+import { steadyPlan } from '../src/tools/scenarios/raft/plan.js';
+import { raftScenarioWith } from '../src/tools/scenarios/raft/raft.js';
+import { SCENARIOS, simulate } from '../src/tools/sim-api/index.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 
 /** The reference row for the ratio of simulated to real time. */

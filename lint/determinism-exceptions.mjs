@@ -52,7 +52,7 @@ export const EXCEPTIONS = [
   {
     reason: "The simulator's promise class extends Promise, but schedules no native callback.",
     names: ['Promise'],
-    files: ['src/tools/sim/scenarios/sim-promise.ts'],
+    files: ['src/tools/scenarios/sim-promise.ts'],
   },
   {
     reason: 'These files convert a given time to or from a Date, and read no clock.',

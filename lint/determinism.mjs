@@ -17,7 +17,7 @@ import { EXCEPTIONS, HOST_MODULES } from './determinism-exceptions.mjs';
 
 /** The simulator, and the code that it can load at run time. All of it runs in browsers too. */
 const SIMULATOR =
-  /^(machines|actors|src\/tools\/(sim|system-sim|labs|checker)|src\/services\/redis\/(store|lua))\//;
+  /^(machines|actors|src\/tools\/(sim|sim-api|scenarios|system-sim|labs|checker)|src\/services\/redis\/(store|lua))\//;
 /** The simulations of users' code run only in Node.js. */
 const NODE_SIMULATOR = /^src\/tools\/(durable|replicated)-sim\//;
 /** The simulator does not load these files. They order, store and trace the messages of threads. */

@@ -14,7 +14,7 @@ export { recover } from './services/recovery/recover.js';
 export { startServer } from './services/redis/index.js';
 export { restore, verifyBackup } from './store/backup/restore.js';
 export { startTelemetry } from './store/telemetry/telemetry.js';
-export { simulate } from './tools/sim/simulate.js';
+export { simulate } from './tools/sim-api/simulate.js';
 
 // File tracers, as in a standalone build of Next.js, do not know that Node.js loads this instead.
 new URL('./entry/lazy.js', import.meta.url);

@@ -14,15 +14,15 @@ import { decodeChanged, encodeChange } from '../../actors/shards/controller-comm
 import { simpleConfiguration } from '../../machines/raft/configuration.js';
 import { DEFAULT_OPTIONS } from '../../machines/raft/state.js';
 import type { GroupId, Shard } from '../../machines/shards/configuration.js';
+import { CLIENT_PAUSES } from '../../src/tools/scenarios/kv/clients.js';
+import { partsOf } from '../../src/tools/scenarios/shards/bugs.js';
+import { ShardsChecker } from '../../src/tools/scenarios/shards/checker.js';
+import { SimShardedClient, shardOf } from '../../src/tools/scenarios/shards/client.js';
+import { controllerClient } from '../../src/tools/scenarios/shards/operator.js';
+import { replicaPorts } from '../../src/tools/scenarios/shards/replica.js';
+import { simTimers } from '../../src/tools/scenarios/sim-client.js';
 import { type Endpoint, Simulation } from '../../src/tools/sim/index.js';
 import type { WorkCosts } from '../../src/tools/sim/processor.js';
-import { CLIENT_PAUSES } from '../../src/tools/sim/scenarios/kv/clients.js';
-import { partsOf } from '../../src/tools/sim/scenarios/shards/bugs.js';
-import { ShardsChecker } from '../../src/tools/sim/scenarios/shards/checker.js';
-import { SimShardedClient, shardOf } from '../../src/tools/sim/scenarios/shards/client.js';
-import { controllerClient } from '../../src/tools/sim/scenarios/shards/operator.js';
-import { replicaPorts } from '../../src/tools/sim/scenarios/shards/replica.js';
-import { simTimers } from '../../src/tools/sim/scenarios/sim-client.js';
 
 /** The simulated costs of a machine. */
 interface MachineCosts extends WorkCosts {

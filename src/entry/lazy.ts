@@ -71,7 +71,7 @@ export const mapReduce: typeof Conclave.mapReduce = async (options) => {
 
 export const simulate: typeof Conclave.simulate = (options) => {
   const simulator: Pick<typeof Conclave, 'simulate'> = createRequire(import.meta.url)(
-    '../tools/sim/simulate.js',
+    '../tools/sim-api/simulate.js',
   );
   return simulator.simulate(options);
 };

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { Election } from '../../src/services/kv/election.js';
-import { simulate } from '../../src/tools/sim/index.js';
+import { simulate } from '../../src/tools/sim-api/index.js';
 import { DOCUMENTS, linksOf, ROOT } from './documents.js';
 
 const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');

@@ -4,7 +4,7 @@ import { join, posix } from 'node:path';
 import ts from 'typescript';
 import { ROOT } from '../docs/documents.js';
 
-const ENTRY_POINTS = ['src/tools/sim/index.ts', 'src/tools/durable-sim/scenario.ts'];
+const ENTRY_POINTS = ['src/tools/sim-api/index.ts', 'src/tools/durable-sim/scenario.ts'];
 
 const CONSTANT_NAME = /^[A-Z][A-Z\d_]*$/;
 /** These patterns match names in snake case. */

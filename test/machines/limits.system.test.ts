@@ -15,7 +15,7 @@ test('every size limit in simulated code can be small, or has a reason to be fix
 });
 
 test('a scenario samples each limit that is an option', async (t) => {
-  const files = globSync('src/tools/sim/scenarios/**/*.ts', { cwd: ROOT, absolute: true });
+  const files = globSync('src/tools/scenarios/**/*.ts', { cwd: ROOT, absolute: true });
   const scenarios = files.map((file) => readFileSync(file, 'utf8')).join();
   for (const entry of entriesOf(SCENARIO_OPTIONS)) {
     t.ok(new RegExp(`${entry.split(' ')[1]}(:| =) random\\.`).test(scenarios), entry);

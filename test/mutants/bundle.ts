@@ -53,7 +53,7 @@ export async function bundleMutants(
   };
   const { outputFiles } = await build({
     stdin: {
-      contents: `export { simulate } from './src/tools/sim/simulate.js';
+      contents: `export { simulate } from './src/tools/sim-api/simulate.js';
         export { choose, eventEnded, watched } from '${SWITCH}';`,
       resolveDir: root,
       sourcefile: 'mutants.ts',

@@ -6,10 +6,10 @@ import { pathsBelow } from '../paths-below.js';
 import { isForChecker } from './worlds.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const FOLDER = 'src/tools/sim/scenarios';
+const FOLDER = 'src/tools/scenarios';
 
 /** They compare the system with a right one of their own. */
-const HAS_ITS_OWN = new Set(['src/tools/sim/scenarios/redis/checker.ts']);
+const HAS_ITS_OWN = new Set(['src/tools/scenarios/redis/checker.ts']);
 
 /** `import { type A, B } from '../x.js'`, but for those of types alone. */
 const IMPORTS = /^import \{([^}]*)\} from '(\.[^']*)\.js'/gm;

@@ -26,12 +26,12 @@ const BUILDERS = [
   /^redis\/(misc-commands\.ts$|port\/)/,
 ];
 
-const SCENARIOS = 'src/tools/sim/scenarios/';
+const SCENARIOS = 'src/tools/scenarios/';
 
 /** `importer` and `imported` are relative to the root. The importer is not a checker's copy. */
 export function isForChecker(importer: string, imported: string): boolean {
   const isProtocol = /^(machines|actors|src\/services\/redis\/(store|lua))\//.test(imported);
-  if (!isProtocol || !importer.startsWith('src/tools/sim/')) return false;
+  if (!isProtocol || !/^src\/tools\/(sim|scenarios)\//.test(importer)) return false;
   if (imported.endsWith('/invariants.ts')) return true;
   const name = importer.slice(SCENARIOS.length);
   return importer.startsWith(SCENARIOS) && !BUILDERS.some((it) => it.test(name));

@@ -3,7 +3,7 @@
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { readTrace, type Trace } from '../../runtime/trace/trace-file.js';
 import { findLabTest } from '../labs/catalog.js';
-import { replayWith, type TraceReplay } from '../sim/replay-trace.js';
+import { replayWith, type TraceReplay } from '../sim-api/replay-trace.js';
 import type { ExitCode, Invocation } from './command.js';
 import { readInputText } from './input-text.js';
 import { plural } from './quantities.js';

@@ -6,8 +6,8 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { TaskPool } from '../../runtime/host/task-pool.js';
 import type { Exploration } from '../system-sim/exhaustive/exploration.js';
 import { type LoopWatchdog, seedRun, type WatchedRun } from './loop-watchdog.js';
+import type { ExploreTask, SeedOutcome, SeedTask } from './run-seed.js';
 import { crashedRun } from './seed-runs.js';
-import type { ExploreTask, SeedOutcome, SeedTask } from './sim-worker.js';
 
 export interface SeedPoolOptions {
   /** The worker module: `sim-worker.js` or `sim-coverage-worker.js`. */

@@ -2,16 +2,17 @@
  * Runs `conclave sim --bug all`. It injects each bug in turn and counts the seeds until an expected
  * invariant fails. A bug that is never caught shows a gap in the checkers.
  */
-import { SCENARIOS, type Scenario } from '../sim/index.js';
+
 import type { RunSize } from '../sim/shrink.js';
+import { SCENARIOS, type Scenario } from '../sim-api/index.js';
 import type { ExitCode, Invocation } from './command.js';
 import type { SeedRange } from './commands/sim.js';
 import type { Output } from './output.js';
 import { plural } from './quantities.js';
+import type { SeedTask } from './run-seed.js';
 import type { SeedPool } from './seed-pool.js';
 import { runSeeds } from './seed-runs.js';
 import { sizeText } from './sim-story.js';
-import type { SeedTask } from './sim-worker.js';
 import { renderTable } from './table.js';
 
 /** Every injected bug must be caught within these seeds. */

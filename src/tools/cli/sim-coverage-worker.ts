@@ -3,7 +3,7 @@
  * transitions that the seed took, and the code that ran for the first time on this thread.
  */
 import { CodeCoverage } from './code-coverage.js';
-import type { SeedOutcome, SeedTask } from './sim-worker.js';
+import type { SeedOutcome, SeedTask } from './run-seed.js';
 import { isProduct } from './uncovered-code.js';
 
 const code = new CodeCoverage(isProduct);

@@ -3,7 +3,7 @@
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { type ChartTransition, TRANSITIONS } from '../sim/coverage.js';
 import { reasonOfCode, reasonOfTransition, type Side } from '../sim/coverage-reasons.js';
-import type { SeedCoverage } from './sim-worker.js';
+import type { SeedCoverage } from './run-seed.js';
 import { type CodeReport, type UncoveredBlock, UncoveredCode } from './uncovered-code.js';
 
 /** A transition, with the number of seeds that took it. */

@@ -5,11 +5,11 @@ import { type Exploration, NOTHING_EXPLORED } from '../system-sim/exhaustive/exp
 import { isRefusal, REPLAY_SEED } from '../system-sim/exhaustive/path.js';
 import type { SimInvocation, SimValues } from './commands/sim.js';
 import { plural } from './quantities.js';
+import type { Explanation, ExploreTask, SeedTask } from './run-seed.js';
 import type { SeedPool } from './seed-pool.js';
 import { printStory, quoted, type Spelling, storyWidth } from './sim-story.js';
 import type { SystemSearch } from './sim-system.js';
 import { printVerdict, type Verdict, verdictOf } from './sim-verdict.js';
-import type { Explanation, ExploreTask, SeedTask } from './sim-worker.js';
 
 /** The search for a shorter story gets this share of the budget. */
 const SHORTER_SHARE = 0.2;

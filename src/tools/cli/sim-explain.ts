@@ -1,8 +1,8 @@
 /** Runs `conclave sim --explain`, which describes invariants and known faults. */
 import { usage } from '../../runtime/support/errors.js';
-import { SCENARIOS } from '../sim/index.js';
+import { SCENARIOS } from '../scenarios/index.js';
+import { type KnownFault, knownFaults } from '../scenarios/known-faults.js';
 import { INVARIANTS, type Invariant, invariantIdOf } from '../sim/invariants.js';
-import { type KnownFault, knownFaults } from '../sim/known-faults.js';
 import type { ExitCode } from './command.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';

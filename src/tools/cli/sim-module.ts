@@ -28,10 +28,10 @@ import { pathScenario } from '../system-sim/exhaustive/replay.js';
 import { searchScenario } from '../system-sim/scenario.js';
 import { escapeMessage } from './control-characters.js';
 import { ActivityBoard } from './loop-watchdog.js';
+import { type ExploreTask, runSeed, type SeedOutcome, type SeedTask } from './run-seed.js';
 import { loadSystem } from './sim-load.js';
 import { installSandbox } from './sim-sandbox.js';
 import { type SystemSearch, searchOf } from './sim-system.js';
-import runSeed, { type ExploreTask, type SeedOutcome, type SeedTask } from './sim-worker.js';
 
 redirectOutput();
 if (!isMainThread) installSandbox(onForbiddenIo);
@@ -265,7 +265,7 @@ async function runModuleSeed({ activity, from, ...task }: SeedTask): Promise<See
     const scenario = { ...(await loading), name };
     const nodes = task.nodes ?? defaultNodesOf(scenario, task.seed);
     board = activity && new ActivityBoard(activity);
-    const outcome = runSeed({ ...task, nodes }, undefined, scenario);
+    const outcome = runSeed({ ...task, nodes }, scenario);
     if (outcome.result.failure === undefined) await throwLateProblem();
     return outcome;
   } finally {

@@ -9,8 +9,8 @@ import { isPlainFile } from '../../runtime/storage/files/plain-file.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { MODULE_FILE } from '../../runtime/support/user-module.js';
 import { TraceHash } from '../../runtime/trace/hash.js';
-import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
+import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim-api/index.js';
 import { ACTIVE_RUNS, type Counters } from '../system-sim/coverage.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
@@ -23,6 +23,7 @@ import type { Output } from './output.js';
 import type { Failed } from './proof/evidence.js';
 import { originOf } from './proof/origin.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
+import type { SeedOutcome, SeedTask } from './run-seed.js';
 import { SeedPool } from './seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
 import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
@@ -41,7 +42,6 @@ import {
   searchDefaults,
   summaryOf,
 } from './sim-system.js';
-import type { SeedOutcome, SeedTask } from './sim-worker.js';
 
 /** The value of `--bug` that tries every injected bug in turn. */
 const ALL_BUGS = 'all';

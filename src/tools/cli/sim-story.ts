@@ -9,7 +9,7 @@ import { fitted, LINE_CHARS } from '../sim/story/diagram.js';
 import { toHash } from '../viz/model/share.js';
 import type { Output } from './output.js';
 import { formatDuration, plural } from './quantities.js';
-import type { Explanation, SeedTask } from './sim-worker.js';
+import type { Explanation, SeedTask } from './run-seed.js';
 
 const WAITING_ADVICE =
   "Requests stop when the faults stop, so 'eventually' must accept an actor that waits for one.";

@@ -2,7 +2,7 @@
  * All simulated lab tests. The simulator's own registry does not list them, so that programs that
  * import Conclave do not load them.
  */
-import { findScenario, type Scenario } from '../sim/index.js';
+import { findScenario, type Scenario } from '../sim-api/index.js';
 import { KVRAFT } from './kv/kvraft.js';
 import { KVSRV } from './kv/kvsrv.js';
 import { RSM } from './kv/rsm-labs.js';

@@ -5,9 +5,9 @@
  */
 import type { Address } from '../../../actors/ports.js';
 import type { AttemptEvent } from '../../../machines/mapreduce/mr-worker.js';
-import { type CalmJob, startCalmJob } from '../sim/scenarios/mapreduce.js';
-import { MAPREDUCE_BUGS } from '../sim/scenarios/mapreduce-bugs.js';
-import { simTasks } from '../sim/scenarios/mapreduce-tasks.js';
+import { type CalmJob, startCalmJob } from '../scenarios/mapreduce.js';
+import { MAPREDUCE_BUGS } from '../scenarios/mapreduce-bugs.js';
+import { simTasks } from '../scenarios/mapreduce-tasks.js';
 import { type LabTest, labTest } from './lab-test.js';
 import { type Script, sleep } from './script.js';
 import type { SimWorld } from './sim-world.js';

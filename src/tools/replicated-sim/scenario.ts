@@ -8,11 +8,11 @@ import { decodeStructured, encodeStructured } from '../../runtime/structured/str
 import { usage } from '../../runtime/support/errors.js';
 import { SEED_BYTES } from '../../services/replicated/entry-values.js';
 import { PlainMachine } from '../../services/replicated/plain-machine.js';
+import { CLIENT_PAUSES } from '../scenarios/kv/clients.js';
+import { inMemoryReplica } from '../scenarios/memory-snapshots.js';
+import { CheckedGroup } from '../scenarios/raft/checked-group.js';
+import { connectClient } from '../scenarios/sim-client.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
-import { CLIENT_PAUSES } from '../sim/scenarios/kv/clients.js';
-import { inMemoryReplica } from '../sim/scenarios/memory-snapshots.js';
-import { CheckedGroup } from '../sim/scenarios/raft/checked-group.js';
-import { connectClient } from '../sim/scenarios/sim-client.js';
 import {
   type Call,
   CheckedMachine,

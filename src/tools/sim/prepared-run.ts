@@ -14,7 +14,6 @@ import { parseKeep } from './choices.js';
 import type { Violation, Watchdogs } from './kernel.js';
 import { RunPhases } from './run-phases.js';
 import type { Scenario, ScenarioRun, Setting, World } from './scenario.js';
-import { findScenario, SCENARIOS } from './scenarios/index.js';
 import { Simulation } from './simulation.js';
 import { smallLimits } from './small-limits.js';
 
@@ -65,8 +64,13 @@ export const RUN_OPTIONS: NamesOf<RunOptions> = {
   crc: 0,
 };
 
+/** The kernel knows no scenario by name. `withScenario` in `scenarios/index.ts` looks one up. */
+export interface ResolvedOptions extends RunOptions {
+  readonly scenario: Scenario;
+}
+
 /** Internal options. With `isOpen`, the run has no end and continues until the caller stops. */
-export interface PrepareOptions extends RunOptions {
+export interface PrepareOptions extends ResolvedOptions {
   readonly recorder: Recorder | undefined;
   readonly isOpen: boolean;
   /** Called before the scenario starts. */
@@ -95,7 +99,7 @@ export class PreparedRun {
   /** Throws a RangeError on invalid options. */
   constructor(given: PrepareOptions) {
     const seed = parseSeed(given.seed);
-    const scenario = chooseScenario(given.scenario ?? 'swarm', seed);
+    const { scenario } = given;
     const { isScripted = false } = scenario;
     const options = isScripted ? { ...given, ...SCRIPTED } : given;
     this.#options = options;
@@ -119,8 +123,7 @@ export class PreparedRun {
     });
     const { kernel } = this.sim;
     const { isOpen, isCalm = false, variant = 0 } = options;
-    const { hasSmallLimits = SCENARIOS.includes(scenario) } = scenario;
-    if (hasSmallLimits && !isCalm) kernel.limits = smallLimits(seed, kernel.choices);
+    if (scenario.hasSmallLimits && !isCalm) kernel.limits = smallLimits(seed, kernel.choices);
     if (options.keep !== undefined) kernel.choices.filter = parseKeep(options.keep);
     if (scenario.hasVariants) kernel.vary(variant);
     options.watch?.(this.sim);
@@ -223,12 +226,6 @@ export class PreparedRun {
 
 export function defaultNodesOf(scenario: Scenario, seed: Seed): number {
   return scenario.drawNodes?.(stream(seed, 'nodes')) ?? scenario.defaultNodes;
-}
-
-export function chooseScenario(choice: string | Scenario, seed: bigint): Scenario {
-  if (typeof choice !== 'string') return choice;
-  if (choice !== 'swarm') return findScenario(choice);
-  return stream(seed, 'swarm').pick(SCENARIOS);
 }
 
 function checkOptions(

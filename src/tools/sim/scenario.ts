@@ -2,8 +2,8 @@
  * The scenario interface. A scenario defines a system, its workload, the faults that it must
  * tolerate, its safety invariants and its liveness goal. `simulate()` runs it.
  *
- * To add a built-in scenario, export a `Scenario` from a file in `scenarios/` and list it
- * in `scenarios/index.ts`.
+ * To add a built-in scenario, export a `Scenario` from a file in `../scenarios/` and list it
+ * in `index.ts` there.
  */
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { ShardsOverview } from '../../../machines/shards/overview.js';
@@ -220,8 +220,8 @@ export interface Scenario {
    */
   readonly needsWholeSources?: boolean;
   /**
-   * Makes Conclave's internal size limits small in some seeds. Default: true only for the scenarios
-   * that `swarm` picks.
+   * Makes Conclave's internal size limits small in some seeds. Default: false. Every scenario
+   * that `swarm` picks sets it.
    */
   readonly hasSmallLimits?: boolean;
   /**

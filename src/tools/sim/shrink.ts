@@ -12,7 +12,7 @@ import { type Prng, stream } from '../../runtime/random/prng.js';
 import { type Choice, type ChoiceFilter, formatKeep, parseKeep } from './choices.js';
 import { EXCEPTION_INVARIANTS } from './invariants.js';
 import type { Violation } from './kernel.js';
-import { PreparedRun, type RunOptions } from './prepared-run.js';
+import { PreparedRun, type ResolvedOptions } from './prepared-run.js';
 
 const SECOND = 1_000_000;
 /** The search is limited by events instead of time, so that every machine gets the same result. */
@@ -66,7 +66,7 @@ interface FailedRun {
 }
 
 /** Returns undefined if the run does not fail. */
-export function shrink(options: RunOptions, eventsMax = EVENTS_MAX): Shrunk | undefined {
+export function shrink(options: ResolvedOptions, eventsMax = EVENTS_MAX): Shrunk | undefined {
   const { failed } = attempt(options, undefined);
   return failed && new Shrinker(options, failed, eventsMax).search();
 }
@@ -76,7 +76,7 @@ function sizeOf(choices: readonly Choice[], nodes: number): RunSize {
   return { faults: count('fault'), operations: count('operation'), nodes };
 }
 
-function attempt(options: RunOptions, filter: ChoiceFilter | undefined, until: Until = {}) {
+function attempt(options: ResolvedOptions, filter: ChoiceFilter | undefined, until: Until = {}) {
   const choices: Choice[] = [];
   const prepared = new PreparedRun({
     ...options,
@@ -118,7 +118,7 @@ function only(choices: readonly Choice[]): ChoiceFilter {
 }
 
 class Shrinker {
-  readonly #options: RunOptions;
+  readonly #options: ResolvedOptions;
   readonly #original: FailedRun;
   readonly #random: Prng;
   readonly #eventsMax: number;
@@ -130,7 +130,7 @@ class Shrinker {
   #eventsLimit: number;
   #runs = 0;
 
-  constructor(options: RunOptions, original: FailedRun, eventsMax: number) {
+  constructor(options: ResolvedOptions, original: FailedRun, eventsMax: number) {
     this.#options = options;
     this.#original = original;
     this.#best = original;

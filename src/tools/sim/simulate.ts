@@ -1,19 +1,14 @@
-/** `simulate()`: runs one seed of one scenario synchronously, or replays an interactive session. */
+/** Runs one seed of one scenario synchronously, or replays an interactive session. */
 import type { Micros } from '../../../actors/ports.js';
-import { parseSeed, type Seed } from '../../runtime/random/prng.js';
-import { checkOptions } from '../../runtime/support/misspelt.js';
 import { MemoryRecorder } from '../../runtime/trace/record.js';
 import type { Trace } from '../../runtime/trace/trace-file.js';
 import { readDriven } from './actions.js';
 import { sourcesOfKeep, UnknownSourceError } from './choices.js';
 import type { Histories } from './history.js';
 import type { Violation } from './kernel.js';
-import { chooseScenario, PreparedRun, RUN_OPTIONS, type RunOptions } from './prepared-run.js';
+import { PreparedRun, type ResolvedOptions, type RunOptions } from './prepared-run.js';
 import type { FaultClass, ScenarioRun } from './scenario.js';
 import type { Simulation } from './simulation.js';
-
-/** The CLI's default number of nodes, for scenarios that do not pick it at random. */
-const DEFAULT_NODES = 5;
 
 /**
  * The options of `simulate()`.
@@ -60,17 +55,8 @@ export interface SimulationResult {
   readonly histories?: Histories;
 }
 
-/**
- * Runs one seed of a scenario and returns the result. An invariant failure is reported in
- * `violations`, not thrown. Throws a RangeError on invalid options, and a `ConclaveError` with code
- * `USAGE` on an unknown scenario.
- *
- * @example
- * const { violations, traceHash } = simulate({ scenario: 'raft', seed: 7 });
- * console.log(violations.length, traceHash);
- */
-export function simulate(options: SimulateOptions): SimulationResult {
-  checkOptions('simulate', options, { ...RUN_OPTIONS, isTraced: 0, watch: 0 });
+/** Implements `simulate()`, once the scenario has been looked up. */
+export function runScenario(options: SimulateOptions & ResolvedOptions): SimulationResult {
   const { driven } = options;
   const recorder = options.isTraced === true ? new MemoryRecorder() : undefined;
   const isOpen = driven !== undefined && options.isCalm === true;
@@ -101,21 +87,9 @@ export function simulate(options: SimulateOptions): SimulationResult {
   return { ...result, trace: { header: prepared.header(driven), events: recorder.events() } };
 }
 
-/**
- * Returns the number of nodes that `conclave sim` uses without `--nodes`, or undefined if the
- * scenario picks it at random. Use it to reproduce a CLI run with `simulate()`.
- *
- * @example
- * simulate({ scenario: 'kv', seed: 7, nodes: usualNodes('kv', 7) });
- */
-export function usualNodes(choice: string, seed: Seed): number | undefined {
-  const { drawNodes } = chooseScenario(choice, parseSeed(seed));
-  return drawNodes === undefined ? DEFAULT_NODES : undefined;
-}
-
 /** A misspelt source removes the faults that it should keep, so the run would pass by mistake. */
 function checkKeep(
-  { keep = 'none', ...options }: RunOptions,
+  { keep = 'none', ...options }: ResolvedOptions,
   { sim, scenario }: PreparedRun,
 ): void {
   const { sources } = sim.kernel.choices;

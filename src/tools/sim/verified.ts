@@ -1,25 +1,20 @@
 /** Checks that simulator runs are deterministic by repeating them. */
-import { type SimulateOptions, type SimulationResult, simulate } from './simulate.js';
+import type { ResolvedOptions } from './prepared-run.js';
+import { runScenario, type SimulateOptions, type SimulationResult } from './simulate.js';
 
 /** One in this many seeds runs twice even if it passes. */
 const VERIFIED_SHARE = 64;
 /** So do the first seeds of a user's system, while the variables of its module are still empty. */
 const VERIFIED_FIRST_SEEDS = 8;
 
-/**
- * Like `simulate()`, but repeats every failing run and one in 64 of the others. If the second run
- * has a different trace hash, the result has a single `determinism` violation instead of its own.
- *
- * @example
- * const { violations } = simulateVerified({ scenario: 'exactly-once', seed: 64 });
- */
-export function simulateVerified(options: SimulateOptions): SimulationResult {
-  const result = simulate(options);
+/** Implements `simulateVerified()`, once the scenario has been looked up. */
+export function runVerified(options: SimulateOptions & ResolvedOptions): SimulationResult {
+  const result = runScenario(options);
   const seed = BigInt(result.seed);
   const isFirst = result.stepHash !== undefined && seed <= VERIFIED_FIRST_SEEDS;
   const isSampled = isFirst || seed % BigInt(VERIFIED_SHARE) === 0n;
   if (result.violations.length === 0 && !isSampled) return result;
-  const detail = differenceOf(result, simulate(options));
+  const detail = differenceOf(result, runScenario(options));
   if (detail === undefined) return result;
   const { steps, simMicros } = result;
   const violation = { invariant: 'determinism', detail, step: steps, atMicros: simMicros };

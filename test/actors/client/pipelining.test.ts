@@ -4,7 +4,7 @@ import type { Message } from '../../../actors/client/group.js';
 import { encodeRefused, encodeResults } from '../../../actors/rsm/wire.js';
 import { encodeFound } from '../../../actors/shards/controller-commands.js';
 import { textOfElsewhere } from '../../../actors/shards/group-commands.js';
-import { simTimers } from '../../../src/tools/sim/scenarios/sim-client.js';
+import { simTimers } from '../../../src/tools/scenarios/sim-client.js';
 import { Simulation } from '../../../src/tools/sim/simulation.js';
 
 const MILLI = 1000;

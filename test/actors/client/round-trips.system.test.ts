@@ -7,10 +7,10 @@ import { DEFAULT_RSM_OPTIONS, Rsm } from '../../../actors/rsm/rsm.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
-import { CLIENT_PAUSES } from '../../../src/tools/sim/scenarios/kv/clients.js';
-import { inMemorySnapshots } from '../../../src/tools/sim/scenarios/memory-snapshots.js';
-import { CheckedGroup } from '../../../src/tools/sim/scenarios/raft/checked-group.js';
-import { connectClient } from '../../../src/tools/sim/scenarios/sim-client.js';
+import { CLIENT_PAUSES } from '../../../src/tools/scenarios/kv/clients.js';
+import { inMemorySnapshots } from '../../../src/tools/scenarios/memory-snapshots.js';
+import { CheckedGroup } from '../../../src/tools/scenarios/raft/checked-group.js';
+import { connectClient } from '../../../src/tools/scenarios/sim-client.js';
 import { Simulation } from '../../../src/tools/sim/simulation.js';
 
 const MILLI = 1000;

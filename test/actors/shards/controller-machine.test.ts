@@ -19,7 +19,7 @@ import {
 } from '../../../actors/shards/controller-commands.js';
 import { ControllerMachine } from '../../../actors/shards/controller-machine.js';
 import type { Change } from '../../../machines/shards/changes.js';
-import { isBalanced } from '../../../src/tools/sim/scenarios/shards/balance.js';
+import { isBalanced } from '../../../src/tools/scenarios/shards/balance.js';
 
 const SHARDS = 10;
 

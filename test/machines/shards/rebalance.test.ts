@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { test } from 'tap';
 import { type GroupSpec, NO_GROUP } from '../../../machines/shards/configuration.js';
 import { rebalance } from '../../../machines/shards/rebalance.js';
-import { isBalanced } from '../../../src/tools/sim/scenarios/shards/balance.js';
+import { isBalanced } from '../../../src/tools/scenarios/shards/balance.js';
 
 const RUNS = 1000;
 

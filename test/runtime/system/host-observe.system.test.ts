@@ -6,7 +6,7 @@ import { writeTrace } from '../../../src/runtime/system/trace-writer.js';
 import { type UnplacedEvent, unpackEvents } from '../../../src/runtime/trace/event-ring.js';
 import type { TraceEvent } from '../../../src/runtime/trace/record.js';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
-import { replayTrace } from '../../../src/tools/sim/replay-trace.js';
+import { replayTrace } from '../../../src/tools/sim-api/replay-trace.js';
 import { scene, UNRULY } from './host-actors.js';
 
 file.setTimeout(0);

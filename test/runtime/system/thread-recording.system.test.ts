@@ -2,9 +2,9 @@ import { test } from 'tap';
 import { ActorSystem } from '../../../src/runtime/system/actor-system.js';
 import { replay } from '../../../src/runtime/trace/actor-recording.js';
 import { decodeRecording } from '../../../src/runtime/trace/recording-codec.js';
-import { clientBinding, serverBinding } from '../../../src/tools/sim/scenarios/ledger.js';
+import { clientBinding, serverBinding } from '../../../src/tools/scenarios/ledger.js';
 
-const LEDGER = new URL('../../../src/tools/sim/scenarios/ledger.js', import.meta.url);
+const LEDGER = new URL('../../../src/tools/scenarios/ledger.js', import.meta.url);
 const SERVER_INPUT = { answersEarly: false, addsTwice: false, forgets: false };
 const GOAL = 8;
 

@@ -9,7 +9,7 @@ import { headerOf, stateOf } from '../../../src/services/durable/record/header.j
 import { decode } from '../../../src/services/durable/record/values.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import type { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
-import { simulate, type World } from '../../../src/tools/sim/index.js';
+import { simulate, type World } from '../../../src/tools/sim-api/index.js';
 import { scaledTest, test } from '../../repeats.js';
 import { checkSample, seedsUpTo } from '../../tools/sim/seed-batch.js';
 import type { Untyped } from './fixtures.js';

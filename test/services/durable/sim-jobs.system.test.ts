@@ -20,7 +20,7 @@ import { stateOf } from '../../../src/services/durable/record/header.js';
 import { storedWorkOf } from '../../../src/services/durable/xstate/record.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import type { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
-import { simulate, type World } from '../../../src/tools/sim/index.js';
+import { simulate, type World } from '../../../src/tools/sim-api/index.js';
 import { checkSeeds } from '../../tools/sim/seed-batch.js';
 
 const ORDERS = 30;

@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import { assign, enqueueActions, setup } from 'xstate';
 import { durableScenario } from '../../../src/entry/durable.js';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 
 const ROUNDS = 6;
 /** The timers of a round, in the order of their deadlines. */

@@ -21,7 +21,7 @@ import { durableScenario, instanceRef, type Workflow } from '../../../src/entry/
 import type { HostPorts } from '../../../src/services/durable/ports.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
-import { type Scenario, simulate } from '../../../src/tools/sim/index.js';
+import { type Scenario, simulate } from '../../../src/tools/sim-api/index.js';
 import { repeatTest, scaledTest, test } from '../../repeats.js';
 import { checkSample, recordedFirst, seedsUpTo } from '../../tools/sim/seed-batch.js';
 import { DAY_MS, order } from './machines.js';

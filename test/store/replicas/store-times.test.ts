@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { raftOptions, SLEEP_MICROS, sharedSettings } from '../../../src/store/replicas/options.js';
-import { CLUSTER_OPTIONS } from '../../../src/tools/sim/scenarios/raft/silence.js';
+import { CLUSTER_OPTIONS } from '../../../src/tools/scenarios/raft/silence.js';
 
 function millisOf(...given: Parameters<typeof raftOptions>): number[] {
   const { electionMinMicros, heartbeatMicros, reserveMicros } = raftOptions(...given);

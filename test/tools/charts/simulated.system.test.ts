@@ -5,7 +5,7 @@ import { raftMachine } from '../../../machines/raft/machine.js';
 import { activePaths, isWithin } from '../../../src/runtime/chart-model/paths.js';
 import { chartModel, overviewOf } from '../../../src/tools/charts/index.js';
 import { ChartCoverage, TRANSITIONS } from '../../../src/tools/sim/coverage.js';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 
 const SEEDS_MAX = 200;
 /** The search for missing arrows needs a few seeds even if all drawn arrows are seen early. */

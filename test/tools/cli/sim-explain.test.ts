@@ -1,6 +1,6 @@
 import { test } from 'tap';
+import { knownFaults } from '../../../src/tools/scenarios/known-faults.js';
 import { INVARIANTS } from '../../../src/tools/sim/invariants.js';
-import { knownFaults } from '../../../src/tools/sim/known-faults.js';
 import { runHere } from './in-process.js';
 
 async function explained(...words: string[]): Promise<string> {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { SimCoverage } from '../../../src/tools/cli/sim-coverage.js';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { conclave } from './child.js';
 import { runHere } from './in-process.js';
 

@@ -7,7 +7,7 @@ import type { Route } from 'playwright-core';
 import { type Test, test } from 'tap';
 import { MemoryRecorder } from '../../../src/runtime/trace/record.js';
 import { formatTrace } from '../../../src/runtime/trace/trace-file.js';
-import { SimulationSession } from '../../../src/tools/sim/index.js';
+import { SimulationSession } from '../../../src/tools/sim-api/index.js';
 import { ask } from '../live/browser-line.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';

@@ -3,7 +3,7 @@ import { SIMULATED_TESTS } from '../../../src/tools/labs/catalog.js';
 import { labTest } from '../../../src/tools/labs/lab-test.js';
 import { type Script, sleep } from '../../../src/tools/labs/script.js';
 import type { SimWorld } from '../../../src/tools/labs/sim-world.js';
-import { SimulationSession, simulate } from '../../../src/tools/sim/index.js';
+import { SimulationSession, simulate } from '../../../src/tools/sim-api/index.js';
 
 function scenarioOf(script: (world: SimWorld) => Script) {
   const start = (world: SimWorld) => ({ script: script(world), operations: () => 0 });

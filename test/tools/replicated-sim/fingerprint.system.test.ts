@@ -4,8 +4,8 @@ import { type Test, test } from 'tap';
 import { assign, createMachine } from 'xstate';
 import { durableScenario } from '../../../src/tools/durable-sim/scenario.js';
 import { replicatedScenario } from '../../../src/tools/replicated-sim/scenario.js';
-import { type Scenario, simulate } from '../../../src/tools/sim/index.js';
 import { shrink } from '../../../src/tools/sim/shrink.js';
+import { type Scenario, simulate } from '../../../src/tools/sim-api/index.js';
 
 const EMPTY = { isOpen: false, stock: 0, bought: 0, sold: 0 };
 type Shop = typeof EMPTY;

@@ -6,9 +6,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { t as file, test } from 'tap';
+import type { SeedTask } from '../../../src/tools/cli/run-seed.js';
 import { BUG_SEEDS, isExpected } from '../../../src/tools/cli/sim-bugs.js';
-import runSeed, { type SeedTask } from '../../../src/tools/cli/sim-worker.js';
-import { LABS, SCENARIOS, simulate, usualNodes } from '../../../src/tools/sim/index.js';
+import runSeed from '../../../src/tools/cli/sim-worker.js';
+import { LABS, SCENARIOS, simulate, usualNodes } from '../../../src/tools/sim-api/index.js';
 import { HAS_REPEATS } from '../../repeats.js';
 import { bugQuarter } from './bug-quarter.js';
 

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { findScenario, simulate } from '../../../src/tools/sim/index.js';
+import { findScenario, simulate } from '../../../src/tools/sim-api/index.js';
 import { seedCount } from '../../repeats.js';
 import { checkSeeds } from './seed-batch.js';
 

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'tap';
 import { slashed } from '../../../src/runtime/platform/system.js';
-import { SCENARIOS, simulate } from '../../../src/tools/sim/index.js';
+import { SCENARIOS, simulate } from '../../../src/tools/sim-api/index.js';
 
 const DIST = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -38,14 +38,14 @@ test('injected bugs: production code imports none of them', (t) => {
   const bugs = SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs));
   t.ok(bugs.length > 50);
   for (const file of reached) {
-    if (/\/sim\//.test(file.slice(DIST.length))) t.fail(file);
+    if (/\/(sim|sim-api|scenarios)\//.test(file.slice(DIST.length))) t.fail(file);
     const text = readFileSync(file, 'utf8');
     const found = bugs.filter((bug) => text.includes(`'${bug}'`));
     if (found.length > 0) t.fail(`${file} names ${found}`);
   }
   // The same search does find the bugs from the simulator's entry point.
   t.ok(
-    [...reachedFrom(['src/tools/sim/index.js'])].some((file) =>
+    [...reachedFrom(['src/tools/sim-api/index.js'])].some((file) =>
       file.endsWith('raft/bugs/index.js'),
     ),
   );

@@ -1,8 +1,8 @@
 import { test } from 'tap';
 import { PLAIN_LINK } from '../../../src/runtime/router/link-settings.js';
 import { MemoryRecorder, type TraceEvent } from '../../../src/runtime/trace/record.js';
+import { clientBinding, serverBinding } from '../../../src/tools/scenarios/ledger.js';
 import { Chaos, type FaultTargets, GOOD_DISK, Simulation } from '../../../src/tools/sim/index.js';
-import { clientBinding, serverBinding } from '../../../src/tools/sim/scenarios/ledger.js';
 
 const NAMES = ['server', 'client-1', 'client-2', 'client-3'];
 const SECOND = 1_000_000;

@@ -10,6 +10,7 @@ const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const FOLDERS = [
   'machines',
   'src/tools/sim',
+  'src/tools/scenarios',
   'src/tools/durable-sim',
   'src/tools/replicated-sim',
   'src/tools/cli',

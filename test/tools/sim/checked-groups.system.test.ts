@@ -13,7 +13,7 @@ import {
   type Scenario,
   type Simulation,
   simulate,
-} from '../../../src/tools/sim/index.js';
+} from '../../../src/tools/sim-api/index.js';
 
 /** This limit ends a run soon after its first nodes have started. */
 const watchdogs = { events: 60 };

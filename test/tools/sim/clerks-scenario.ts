@@ -4,15 +4,15 @@ import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { performance, sleep } from '../../../src/runtime/support/timers.js';
 import type { Clerk } from '../../../src/services/kv/clerk.js';
 import { KvStore } from '../../../src/services/kv/start-store.js';
+import type { ClientMachine } from '../../../src/tools/scenarios/remote/client-machine.js';
+import { RemoteCluster } from '../../../src/tools/scenarios/remote/cluster.js';
+import { randomRemotePlan, SECOND } from '../../../src/tools/scenarios/remote/plan.js';
 import {
   FAULT_CLASSES,
   type Scenario,
   type ScenarioRun,
   type World,
 } from '../../../src/tools/sim/scenario.js';
-import type { ClientMachine } from '../../../src/tools/sim/scenarios/remote/client-machine.js';
-import { RemoteCluster } from '../../../src/tools/sim/scenarios/remote/cluster.js';
-import { randomRemotePlan, SECOND } from '../../../src/tools/sim/scenarios/remote/plan.js';
 import { useVirtualTime } from './virtual-timers.js';
 
 const CLIENTS = ['a', 'b', 'c'];

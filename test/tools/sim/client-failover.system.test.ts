@@ -7,7 +7,7 @@ import { runnable } from '../../../src/tools/cli/lab/suite.js';
 import { kvTest } from '../../../src/tools/labs/kv/kv-bed.js';
 import type { KvLab } from '../../../src/tools/labs/kv/kv-lab.js';
 import { awaited, Pending, type Script } from '../../../src/tools/labs/script.js';
-import { connectClient } from '../../../src/tools/sim/scenarios/sim-client.js';
+import { connectClient } from '../../../src/tools/scenarios/sim-client.js';
 
 const PROBE_MICROS = 5_000;
 /** Both are far longer than the delay that the test allows. */

@@ -8,7 +8,7 @@ import {
   TRANSITIONS,
 } from '../../../src/tools/sim/coverage.js';
 import { reasonOfCode, staleReasons } from '../../../src/tools/sim/coverage-reasons.js';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 
 const OPTIONS = { scenario: 'raft', seed: 3, nodes: 3, durationMicros: 3_000_000 };
 

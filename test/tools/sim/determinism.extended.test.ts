@@ -4,13 +4,13 @@ import { fileURLToPath } from 'node:url';
 import { runInNewContext } from 'node:vm';
 import { build } from 'esbuild';
 import { t as file, test } from 'tap';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { hashes, OPTIONS, SEEDS } from './hashes.js';
 
 /** Seeds end, however busy the machine is. */
 file.setTimeout(0);
 
-const SIM = new URL('../../../src/tools/sim/index.js', import.meta.url).href;
+const SIM = new URL('../../../src/tools/sim-api/index.js', import.meta.url).href;
 
 /** The hashes of this process' first runs. */
 const FIRST = hashes();

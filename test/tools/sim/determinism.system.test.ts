@@ -1,6 +1,6 @@
 import { type Test, test } from 'tap';
 import { formatTrace, readTrace } from '../../../src/runtime/trace/trace-file.js';
-import { replayTrace, simulate, simulateVerified } from '../../../src/tools/sim/index.js';
+import { replayTrace, simulate, simulateVerified } from '../../../src/tools/sim-api/index.js';
 import { hashes } from './hashes.js';
 
 /** The hashes of this process' first runs. */

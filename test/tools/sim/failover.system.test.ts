@@ -1,5 +1,5 @@
-import { findScenario, simulate } from '../../../src/tools/sim/index.js';
 import { invariantIdOf } from '../../../src/tools/sim/invariants.js';
+import { findScenario, simulate } from '../../../src/tools/sim-api/index.js';
 import { scaledTest, test } from '../../repeats.js';
 import { checkSample, checkSeeds } from './seed-batch.js';
 

@@ -1,5 +1,5 @@
 /** Computes the trace hash of one run of each scenario. */
-import { SCENARIOS, simulate } from '../../../src/tools/sim/index.js';
+import { SCENARIOS, simulate } from '../../../src/tools/sim-api/index.js';
 
 export const SEEDS = [1];
 /** Short, for the slow interpreter without its compiler. */

@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { SCENARIOS } from '../../../src/tools/sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../../../src/tools/sim/invariants.js';
+import { SCENARIOS } from '../../../src/tools/sim-api/index.js';
 import { namesOfChecks } from './check-names.js';
 
 /** These run after every event, and report violations under more specific names, or none. */

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { models, verify } from '../../../src/tools/checker/index.js';
-import { SimulationSession } from '../../../src/tools/sim/index.js';
+import { SimulationSession } from '../../../src/tools/sim-api/index.js';
 
 const SECOND = 1_000_000;
 

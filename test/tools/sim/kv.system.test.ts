@@ -1,5 +1,5 @@
 import { t as file } from 'tap';
-import { simulate } from '../../../src/tools/sim/simulate.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { scaledTest, test } from '../../repeats.js';
 import { checkSample, recordedFirst } from './seed-batch.js';
 

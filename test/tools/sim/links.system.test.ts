@@ -1,5 +1,5 @@
 import { t as file } from 'tap';
-import { findScenario, simulate } from '../../../src/tools/sim/index.js';
+import { findScenario, simulate } from '../../../src/tools/sim-api/index.js';
 import { scaledTest } from '../../repeats.js';
 import { checkSample } from './seed-batch.js';
 

@@ -15,10 +15,10 @@ import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import type { Change } from '../../../machines/shards/changes.js';
 import type { GroupSpec } from '../../../machines/shards/configuration.js';
 import type { Prng } from '../../../src/runtime/random/prng.js';
-import { CLIENT_PAUSES } from '../../../src/tools/sim/scenarios/kv/clients.js';
-import { inMemorySnapshots } from '../../../src/tools/sim/scenarios/memory-snapshots.js';
-import { CheckedGroup } from '../../../src/tools/sim/scenarios/raft/checked-group.js';
-import { connectClient } from '../../../src/tools/sim/scenarios/sim-client.js';
+import { CLIENT_PAUSES } from '../../../src/tools/scenarios/kv/clients.js';
+import { inMemorySnapshots } from '../../../src/tools/scenarios/memory-snapshots.js';
+import { CheckedGroup } from '../../../src/tools/scenarios/raft/checked-group.js';
+import { connectClient } from '../../../src/tools/scenarios/sim-client.js';
 import { Simulation } from '../../../src/tools/sim/simulation.js';
 
 const SECOND = 1_000_000;

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { ClientNews, JobStatusResult } from '../../../machines/mapreduce/messages.js';
-import { type SimJob, sequentialRun } from '../../../src/tools/sim/scenarios/mapreduce-app.js';
-import { checkJob } from '../../../src/tools/sim/scenarios/mapreduce-verdict.js';
+import { type SimJob, sequentialRun } from '../../../src/tools/scenarios/mapreduce-app.js';
+import { checkJob } from '../../../src/tools/scenarios/mapreduce-verdict.js';
 
 const FULL: ClientNews = { type: 'commitFailed', message: 'the disk is full' };
 

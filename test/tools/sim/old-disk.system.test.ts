@@ -1,6 +1,6 @@
 import { test } from 'tap';
-import { findScenario, simulate } from '../../../src/tools/sim/index.js';
 import { invariantIdOf } from '../../../src/tools/sim/invariants.js';
+import { findScenario, simulate } from '../../../src/tools/sim-api/index.js';
 import { checkSeeds } from './seed-batch.js';
 
 const scenario = findScenario('raft-old-disk');

@@ -4,7 +4,7 @@
  */
 import { t as file, test } from 'tap';
 import { DEFAULT_OPTIONS, type RaftOptions } from '../../../machines/raft/state.js';
-import { ElectionTrial } from '../../../src/tools/sim/scenarios/raft/election-trial.js';
+import { ElectionTrial } from '../../../src/tools/scenarios/raft/election-trial.js';
 import { Simulation } from '../../../src/tools/sim/simulation.js';
 import { PAPER_NODES, PAPER_RANGES } from '../../../src/tools/viz/model/paper-elections.js';
 

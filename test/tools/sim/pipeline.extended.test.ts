@@ -1,6 +1,6 @@
 import { t as file, test } from 'tap';
-import { SCENARIOS, simulate } from '../../../src/tools/sim/index.js';
-import { pipelineScenario } from '../../../src/tools/sim/scenarios/pipeline.js';
+import { pipelineScenario } from '../../../src/tools/scenarios/pipeline.js';
+import { SCENARIOS, simulate } from '../../../src/tools/sim-api/index.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Every seed terminates, so a timeout could only fail on a busy machine. */

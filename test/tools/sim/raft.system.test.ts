@@ -1,13 +1,13 @@
 import { t as file } from 'tap';
-import { withFaultScript } from '../../../src/tools/sim/scenarios/raft/conditions.js';
+import { withFaultScript } from '../../../src/tools/scenarios/raft/conditions.js';
 import {
   FAULT_SCRIPT_STATES,
   FAULT_SCRIPTS,
-} from '../../../src/tools/sim/scenarios/raft/fault-scripts.js';
-import { drawPlan } from '../../../src/tools/sim/scenarios/raft/plan.js';
-import { raftScenarioWith } from '../../../src/tools/sim/scenarios/raft/raft.js';
-import { TARGETED_FAULTS } from '../../../src/tools/sim/scenarios/raft/targeted-faults.js';
-import { simulate } from '../../../src/tools/sim/simulate.js';
+} from '../../../src/tools/scenarios/raft/fault-scripts.js';
+import { drawPlan } from '../../../src/tools/scenarios/raft/plan.js';
+import { raftScenarioWith } from '../../../src/tools/scenarios/raft/raft.js';
+import { TARGETED_FAULTS } from '../../../src/tools/scenarios/raft/targeted-faults.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { scaledTest, test } from '../../repeats.js';
 import { checkSample, firstViolation, recordedFirst, seedsUpTo } from './seed-batch.js';
 

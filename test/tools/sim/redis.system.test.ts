@@ -1,8 +1,8 @@
 import { t as file } from 'tap';
 import { scriptEngine } from '../../../src/services/redis/script-engine.js';
+import { redisWithScripts } from '../../../src/tools/scenarios/redis/redis.js';
 import type { Violation } from '../../../src/tools/sim/kernel.js';
-import { redisWithScripts } from '../../../src/tools/sim/scenarios/redis/redis.js';
-import { simulate } from '../../../src/tools/sim/simulate.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { scaledTest, test } from '../../repeats.js';
 import { checkSample, checkSeeds, firstViolation, recordedFirst } from './seed-batch.js';
 

@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
-import { RestoreChecker } from '../../../src/tools/sim/scenarios/restore/checker.js';
+import { RestoreChecker } from '../../../src/tools/scenarios/restore/checker.js';
 import { Simulation } from '../../../src/tools/sim/simulation.js';
 
 const EMPTY = new Uint8Array();

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { t as file } from 'tap';
-import { SCENARIOS, simulate } from '../../../src/tools/sim/index.js';
+import { SCENARIOS, simulate } from '../../../src/tools/sim-api/index.js';
 import { HAS_REPEATS, scaledTest, seedsFrom, test } from '../../repeats.js';
 
 file.setTimeout(0);

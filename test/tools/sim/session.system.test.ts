@@ -10,7 +10,7 @@ import {
   type SimAction,
   SimulationSession,
   simulate,
-} from '../../../src/tools/sim/index.js';
+} from '../../../src/tools/sim-api/index.js';
 
 const LAB = { scenario: 'raft-lab', seed: 5, isCalm: true };
 

@@ -1,6 +1,5 @@
 import { t as file } from 'tap';
-import { findScenario } from '../../../src/tools/sim/index.js';
-import { simulate } from '../../../src/tools/sim/simulate.js';
+import { findScenario, simulate } from '../../../src/tools/sim-api/index.js';
 import { scaledTest } from '../../repeats.js';
 import { checkSample } from './seed-batch.js';
 

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { SimulationSession } from '../../../src/tools/sim/index.js';
+import { SimulationSession } from '../../../src/tools/sim-api/index.js';
 
 const SECOND = 1_000_000;
 

@@ -1,11 +1,10 @@
 import { t as file, test } from 'tap';
 import { DEFAULT_MOVER } from '../../../actors/mover/mover.js';
 import { LoadWindows } from '../../../actors/shards/load-windows.js';
-import { SimulationSession } from '../../../src/tools/sim/index.js';
-import { shardOf } from '../../../src/tools/sim/scenarios/shards/client.js';
-import { drawPlan, labPlan } from '../../../src/tools/sim/scenarios/shards/plan.js';
-import { shardsScenarioWith } from '../../../src/tools/sim/scenarios/shards/shards.js';
-import { simulate } from '../../../src/tools/sim/simulate.js';
+import { shardOf } from '../../../src/tools/scenarios/shards/client.js';
+import { drawPlan, labPlan } from '../../../src/tools/scenarios/shards/plan.js';
+import { shardsScenarioWith } from '../../../src/tools/scenarios/shards/shards.js';
+import { SimulationSession, simulate } from '../../../src/tools/sim-api/index.js';
 
 /** Simulations always end, so a busy machine needs no timeout. */
 file.setTimeout(0);

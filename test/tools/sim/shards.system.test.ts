@@ -1,7 +1,7 @@
 import { t as file, test } from 'tap';
-import { drawPlan } from '../../../src/tools/sim/scenarios/shards/plan.js';
-import { shardsScenarioWith } from '../../../src/tools/sim/scenarios/shards/shards.js';
-import { simulate } from '../../../src/tools/sim/simulate.js';
+import { drawPlan } from '../../../src/tools/scenarios/shards/plan.js';
+import { shardsScenarioWith } from '../../../src/tools/scenarios/shards/shards.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Simulations always end, so a busy machine needs no timeout. */

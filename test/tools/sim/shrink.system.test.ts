@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
-import { SCENARIOS, type Simulation, simulate } from '../../../src/tools/sim/index.js';
+import { SCENARIOS, type Simulation, simulate } from '../../../src/tools/sim-api/index.js';
 
 const durationMicros = 2_000_000;
 

@@ -1,9 +1,9 @@
 import { test } from 'tap';
 import { type Choice, formatKeep, parseKeep } from '../../../src/tools/sim/choices.js';
-import { type Scenario, simulate } from '../../../src/tools/sim/index.js';
 import { shrink } from '../../../src/tools/sim/shrink.js';
 import { drawDiagram } from '../../../src/tools/sim/story/diagram.js';
 import { storyOf } from '../../../src/tools/sim/story/story.js';
+import { type Scenario, simulate } from '../../../src/tools/sim-api/index.js';
 
 /** Fails with two nodes, outage 7, and calls 3 and 40. Without call 3, it fails differently. */
 const needle: Scenario = {

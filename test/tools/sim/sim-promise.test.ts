@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { test } from 'tap';
 import { awaited, runAsync, tryAsync } from '../../../src/runtime/support/promises.js';
-import { promiseClassOf, settled } from '../../../src/tools/sim/scenarios/sim-promise.js';
+import { promiseClassOf, settled } from '../../../src/tools/scenarios/sim-promise.js';
 
 function simulatedThread() {
   const microtasks: (() => void)[] = [];

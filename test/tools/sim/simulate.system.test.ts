@@ -1,6 +1,6 @@
 import { t as file, test } from 'tap';
-import { simulate } from '../../../src/tools/sim/index.js';
-import { exactlyOnce } from '../../../src/tools/sim/scenarios/exactly-once.js';
+import { exactlyOnce } from '../../../src/tools/scenarios/exactly-once.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 
 /** Seeds end, however busy the machine is. */
 file.setTimeout(0);

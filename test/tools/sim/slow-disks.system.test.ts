@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { simulate } from '../../../src/tools/sim/simulate.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { checkSeeds } from './seed-batch.js';
 
 for (const scenario of ['raft-slow-disks', 'kv-slow-disks']) {

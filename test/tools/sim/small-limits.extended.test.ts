@@ -5,8 +5,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import { Choices } from '../../../src/tools/sim/choices.js';
-import { simulate } from '../../../src/tools/sim/index.js';
 import { smallLimits } from '../../../src/tools/sim/small-limits.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { findLimits } from '../../machines/find-limits.js';
 
 file.setTimeout(0);

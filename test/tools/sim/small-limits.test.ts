@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { limit } from '../../../machines/limits.js';
-import { type Scenario, SimulationSession, simulate } from '../../../src/tools/sim/index.js';
 import { shrink } from '../../../src/tools/sim/shrink.js';
+import { type Scenario, SimulationSession, simulate } from '../../../src/tools/sim-api/index.js';
 
 const CHUNK = limit('test.chunk', 1000, [1, 4]);
 const QUEUE = limit('test.queue', 1000, [1, 4]);

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { StoreChecker } from '../../../src/tools/sim/scenarios/kv/store-checker.js';
+import { StoreChecker } from '../../../src/tools/scenarios/kv/store-checker.js';
 
 /** Returns the violation after two puts of one value, with these replies and this many effects. */
 function violationOf(replies: readonly ('acknowledged' | 'refused')[], effects: number) {

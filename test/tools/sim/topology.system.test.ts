@@ -1,6 +1,6 @@
 /** The scenario `servers` catches admin commands that delete data, and wrong backups. */
 import { t as file } from 'tap';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { recordedFirst } from './seed-batch.js';
 

@@ -1,6 +1,5 @@
 import { t as file, test } from 'tap';
-import { findScenario } from '../../../src/tools/sim/index.js';
-import { simulate } from '../../../src/tools/sim/simulate.js';
+import { findScenario, simulate } from '../../../src/tools/sim-api/index.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Simulations always end, so a busy machine needs no timeout. */

@@ -4,7 +4,7 @@ import { copyData } from '../../../actors/copy-data.js';
 import { defineSystem, peer } from '../../../src/services/system/index.js';
 import { ActivityBoard, LoopWatchdog, seedRun } from '../../../src/tools/cli/loop-watchdog.js';
 import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
-import { simulateVerified } from '../../../src/tools/sim/verified.js';
+import { simulateVerified } from '../../../src/tools/sim-api/index.js';
 import { EPOCH_MS, loadSimulated } from '../../../src/tools/system-sim/clock.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { NONE, search, x } from './runs.js';

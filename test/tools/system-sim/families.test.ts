@@ -2,8 +2,8 @@
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { defineSystem, keyOf, member, peer } from '../../../src/services/system/index.js';
-import { simulate } from '../../../src/tools/sim/index.js';
 import { storyOf } from '../../../src/tools/sim/story/story.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 
 const x: any = xstate;

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import type { Test } from 'tap';
 import { loadModule } from '../../../src/runtime/loader/load.js';
 import { requireSystem } from '../../../src/services/system/load.js';
-import runSeed from '../../../src/tools/cli/sim-worker.js';
+import { runSeed } from '../../../src/tools/cli/run-seed.js';
 import { SEARCH_SEEDS, searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { ROOT } from '../../docs/documents.js';
 import { firstOrRest, scaledTest, seedCount } from '../../repeats.js';
@@ -17,7 +17,7 @@ async function search(t: Test, source: string, seeds: number, first = 1) {
   const scenario = searchScenario(requireSystem(await loadModule(url)));
   const task = { scenario: 'a', nodes: 1, durationMicros: 0, explain: 'shrunk' } as const;
   for (let seed = first; seed < first + seeds; seed++) {
-    const { result, explanation } = runSeed({ ...task, seed }, undefined, scenario);
+    const { result, explanation } = runSeed({ ...task, seed }, scenario);
     if (result.failure === undefined) continue;
     return `seed ${seed}: ${explanation?.story.lines.join(' ').replace(/[ |]+/g, ' ')}`;
   }

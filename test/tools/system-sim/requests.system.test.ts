@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Test } from 'tap';
 import { defineSystem, keyOf, peer, sender } from '../../../src/services/system/index.js';
 import { type Choice, formatKeep } from '../../../src/tools/sim/choices.js';
-import { type Simulation, simulate } from '../../../src/tools/sim/index.js';
+import { type Simulation, simulate } from '../../../src/tools/sim-api/index.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { ROOT } from '../../docs/documents.js';
 import { examplesOf } from '../../docs/examples.js';

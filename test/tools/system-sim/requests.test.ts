@@ -2,7 +2,7 @@
 /** How the seeds send a system's `requests`, and how a stub's `choose` works in them. */
 import { test } from 'tap';
 import { defineSystem, peer, senderOf } from '../../../src/services/system/index.js';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { actorOf, count, explained, NONE, search, x } from './runs.js';
 

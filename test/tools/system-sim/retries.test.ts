@@ -3,7 +3,7 @@
 import { test } from 'tap';
 import { fromPromise, setup } from 'xstate';
 import { defineSystem } from '../../../src/services/system/index.js';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { explore } from '../../../src/tools/system-sim/exhaustive/explore.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 

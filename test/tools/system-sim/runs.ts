@@ -2,9 +2,9 @@
 /** Runs the seeds of a system's search in this thread. */
 import * as xstate from 'xstate';
 import { defineSystem } from '../../../src/services/system/index.js';
+import { runSeed } from '../../../src/tools/cli/run-seed.js';
 import { SeedTotals } from '../../../src/tools/cli/seed-runs.js';
 import { searchOf, summaryOf } from '../../../src/tools/cli/sim-system.js';
-import runSeed from '../../../src/tools/cli/sim-worker.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 
 const TASK = { scenario: 'a', nodes: 1, durationMicros: 0 };
@@ -20,7 +20,7 @@ export function search(config: any, { first = 1, seeds = 1 } = {}) {
   const failures = new Set<string>();
   for (let seed = first; seed < first + seeds; seed++) {
     const task = { ...TASK, seed };
-    const { result } = runSeed(task, undefined, scenario);
+    const { result } = runSeed(task, scenario);
     totals.add(result);
     if (result.failure) failures.add(`${result.failure.invariant}: ${result.failure.detail}`);
   }
@@ -40,9 +40,9 @@ export function explained(config: any, wanted = 1) {
   const scenario = searchScenario(defineSystem({ lossy: true, ...config }));
   const found = [];
   for (let seed = 1; seed <= 1000 && found.length < wanted; seed++) {
-    const { explanation } = runSeed({ ...TASK, seed, explain: 'shrunk' }, undefined, scenario);
+    const { explanation } = runSeed({ ...TASK, seed, explain: 'shrunk' }, scenario);
     if (explanation === undefined) continue;
-    const { failure } = runSeed(explanation.task, undefined, scenario).result;
+    const { failure } = runSeed(explanation.task, scenario).result;
     if (failure?.step !== explanation.story.violation.step) throw new Error('it does not replay');
     found.push({ ...explanation, text: explanation.story.lines.join(' ').replace(/[ |]+/g, ' ') });
   }

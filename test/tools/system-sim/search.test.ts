@@ -2,9 +2,9 @@
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { defineSystem, peer, type SystemConfig } from '../../../src/services/system/index.js';
-import { simulate, simulateVerified } from '../../../src/tools/sim/index.js';
 import type { Simulation } from '../../../src/tools/sim/simulation.js';
 import { storyOf } from '../../../src/tools/sim/story/story.js';
+import { simulate, simulateVerified } from '../../../src/tools/sim-api/index.js';
 import { calmScenario, searchScenario } from '../../../src/tools/system-sim/scenario.js';
 
 const x: any = xstate;

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { SimulationSession } from '../../../src/tools/sim/index.js';
+import { SimulationSession } from '../../../src/tools/sim-api/index.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { latestLeader } from '../../../src/tools/viz/model/reach.js';
 import { Recording } from '../../../src/tools/viz/model/recording.js';

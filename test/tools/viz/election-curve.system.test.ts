@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import { ELECTION_BETWEEN_MS } from '../../../src/store/replicas/options.js';
-import { SimulationSession, simulate } from '../../../src/tools/sim/index.js';
+import { SimulationSession, simulate } from '../../../src/tools/sim-api/index.js';
 import {
   CLUSTER,
   Curve,

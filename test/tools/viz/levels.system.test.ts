@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'tap';
-import { findScenario, type SimAction } from '../../../src/tools/sim/index.js';
+import { findScenario, type SimAction } from '../../../src/tools/sim-api/index.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { repeatableRun, rerun } from '../../../src/tools/viz/model/rerun.js';
 import { inGroup } from '../../../src/tools/viz/stories/claims.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type Test, test } from 'tap';
-import { replayTrace } from '../../../src/tools/sim/index.js';
+import { replayTrace } from '../../../src/tools/sim-api/index.js';
 import { nextMessage, seekInFlight } from '../../../src/tools/viz/model/message-choice.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { fromHash, toHash } from '../../../src/tools/viz/model/share.js';

@@ -4,7 +4,7 @@ import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { electionViewLink } from '../../../src/tools/live/page-file.js';
-import { replayTrace } from '../../../src/tools/sim/index.js';
+import { replayTrace } from '../../../src/tools/sim-api/index.js';
 import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
 import { clickInMenu, jumpTo } from './controls.js';
 

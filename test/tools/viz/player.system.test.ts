@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { simulate } from '../../../src/tools/sim/index.js';
+import { simulate } from '../../../src/tools/sim-api/index.js';
 import { Player, type Setup } from '../../../src/tools/viz/model/player.js';
 import { raftNodeOf } from '../../../src/tools/viz/model/raft-node.js';
 import { fromHash, toHash } from '../../../src/tools/viz/model/share.js';

@@ -9,8 +9,8 @@ import type { LabTest, TestName } from '../../labs/lab-test.js';
 import { LAB_CHECK, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { CODE_ERROR } from '../../labs/own/misuse.js';
 import { PAGE } from '../../live/page-file.js';
-import { type Scenario, simulate, type Violation } from '../../sim/index.js';
 import { invariantName } from '../../sim/invariants.js';
+import { type Scenario, simulate, type Violation } from '../../sim-api/index.js';
 import { toHash } from '../../viz/model/share.js';
 
 export interface RunOptions {

@@ -1,5 +1,5 @@
 /** Renders the proof report as Markdown: a summary, followed by the detailed tables. */
-import { SCENARIOS } from '../../sim/index.js';
+import { SCENARIOS } from '../../scenarios/index.js';
 import { INVARIANTS } from '../../sim/invariants.js';
 import { byFolder, describeTransition, placeOf } from '../coverage-text.js';
 import { hanging } from '../hanging.js';

@@ -2,16 +2,16 @@
  * Runs `conclave proof`: reads earlier results, measures the missing parts and writes the report.
  */
 
-import { findScenario } from '../../sim/index.js';
+import { findScenario } from '../../scenarios/index.js';
 import type { ExitCode } from '../command.js';
 import type { ProofInvocation } from '../commands/proof.js';
 import type { SeedRange } from '../commands/sim.js';
 import { plural } from '../quantities.js';
+import type { SeedOutcome } from '../run-seed.js';
 import { SeedPool } from '../seed-pool.js';
 import { runSeeds, SeedTotals } from '../seed-runs.js';
 import { BUG_SEEDS, type BugResult, tryAllBugs } from '../sim-bugs.js';
 import { SimCoverage } from '../sim-coverage.js';
-import type { SeedOutcome } from '../sim-worker.js';
 import { readDocuments } from './documents.js';
 import type { Coverage, Evidence, Failed, Runs } from './evidence.js';
 import { originOf } from './origin.js';

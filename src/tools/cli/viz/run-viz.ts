@@ -8,7 +8,7 @@ import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { scenarioNamed } from '../../labs/catalog.js';
 import { readPage } from '../../live/page-file.js';
 import type { Content } from '../../live/page-server.js';
-import { LABS, usualNodes } from '../../sim/index.js';
+import { LABS, usualNodes } from '../../sim-api/index.js';
 import type { ExitCode } from '../command.js';
 import type { VizInvocation } from '../commands/viz.js';
 import { readTraceFile } from '../replay-run.js';

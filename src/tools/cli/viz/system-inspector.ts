@@ -4,7 +4,7 @@
  */
 import { loadModule } from '../../../runtime/loader/load.js';
 import { requireSystem } from '../../../services/system/load.js';
-import { SimulationSession } from '../../sim/session.js';
+import { SimulationSession } from '../../sim-api/session.js';
 import { calmScenario } from '../../system-sim/scenario.js';
 import type { Variables } from '../../viz/model/build-status.js';
 

@@ -1,7 +1,7 @@
 /** The test harness for the key/value labs: servers, clerks, partitions and final checks. */
 import type { Address } from '../../../../actors/ports.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
-import { checkHistories } from '../../sim/scenarios/kv/kv.js';
+import { checkHistories } from '../../scenarios/kv/kv.js';
 import { LabCluster } from '../lab-cluster.js';
 import type { LabNetwork } from '../lab-network.js';
 import { type Script, sleep } from '../script.js';

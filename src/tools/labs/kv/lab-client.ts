@@ -6,7 +6,7 @@
 import type { Client } from '../../../../actors/client/client.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { RequestKind } from '../../../../actors/rsm/requests.js';
-import { connectClient, type MakeClient } from '../../sim/scenarios/sim-client.js';
+import { connectClient, type MakeClient } from '../../scenarios/sim-client.js';
 import { awaited, Pending, type Script } from '../script.js';
 import type { SimWorld } from '../sim-world.js';
 

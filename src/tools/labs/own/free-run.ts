@@ -1,6 +1,7 @@
 /** A user's Raft without a script, on a network that is slow enough to watch in the playground. */
+
+import { WATCHABLE } from '../../scenarios/watchable.js';
 import type { Scenario, ScenarioRun, World } from '../../sim/index.js';
-import { WATCHABLE } from '../../sim/scenarios/watchable.js';
 import type { RaftBed, RaftUnderTest } from '../raft/raft-test.js';
 import { type Script, sleep } from '../script.js';
 import { SimWorld } from '../sim-world.js';

@@ -7,7 +7,7 @@
  */
 import { decode, encode } from '../../../../actors/codec/positional.js';
 import type { RaftService } from '../../../../actors/raft/raft-actor.js';
-import { foldEntry } from '../../sim/scenarios/raft/state-hash.js';
+import { foldEntry } from '../../scenarios/raft/state-hash.js';
 
 const DECODER = new TextDecoder();
 

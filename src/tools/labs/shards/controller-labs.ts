@@ -1,7 +1,7 @@
 /** The lab tests of the shard controller: 10 shards, 3 servers and a reliable network. */
 import { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
-import { isBalanced } from '../../sim/scenarios/shards/balance.js';
+import { isBalanced } from '../../scenarios/shards/balance.js';
 import { kvTest } from '../kv/kv-bed.js';
 import type { KvLab } from '../kv/kv-lab.js';
 import type { LabTest } from '../lab-test.js';

@@ -12,12 +12,12 @@ import {
   type Shard,
 } from '../../../../machines/shards/configuration.js';
 import type { LabSettings } from '../../../runtime/router/link-settings.js';
-import { CheckedGroup } from '../../sim/scenarios/raft/checked-group.js';
-import { stateIn } from '../../sim/scenarios/raft/service.js';
-import { partsOf, SHARDS_BUGS } from '../../sim/scenarios/shards/bugs.js';
-import { ShardsChecker } from '../../sim/scenarios/shards/checker.js';
-import { Overview } from '../../sim/scenarios/shards/overview.js';
-import { type Cluster, replicaPorts } from '../../sim/scenarios/shards/replica.js';
+import { CheckedGroup } from '../../scenarios/raft/checked-group.js';
+import { stateIn } from '../../scenarios/raft/service.js';
+import { partsOf, SHARDS_BUGS } from '../../scenarios/shards/bugs.js';
+import { ShardsChecker } from '../../scenarios/shards/checker.js';
+import { Overview } from '../../scenarios/shards/overview.js';
+import { type Cluster, replicaPorts } from '../../scenarios/shards/replica.js';
 import { LabCluster } from '../lab-cluster.js';
 import { LabNetwork } from '../lab-network.js';
 import { type BedOptions, type LabTest, labTest, type TestName } from '../lab-test.js';

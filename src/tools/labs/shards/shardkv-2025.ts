@@ -2,7 +2,7 @@
  * The sharded store of 2025: 12 shards, versioned puts, group 1 has all at first, and the state of
  * the controllers is on one server that never crashes.
  */
-import { shardOf } from '../../sim/scenarios/shards/client.js';
+import { shardOf } from '../../scenarios/shards/client.js';
 import type { LabTest } from '../lab-test.js';
 import { type Pending, type Script, sleep } from '../script.js';
 import { LabController } from './lab-controller.js';

@@ -10,7 +10,7 @@ import { NO_MEMBERS, withChart } from '../../../runtime/trace/samples.js';
 import { takenOf } from '../../../runtime/trace/taken.js';
 import type { Trace } from '../../../runtime/trace/trace-file.js';
 import { FAMILY_TAG } from '../../../services/system/families/partition.js';
-import { PreparedRun, type RunOptions } from '../prepared-run.js';
+import { PreparedRun, type ResolvedOptions } from '../prepared-run.js';
 import type { Simulation } from '../simulation.js';
 
 /** A longer run keeps only its last events. */
@@ -19,7 +19,7 @@ const EVENTS_MAX = 50_000;
 const PAYLOAD_BYTES_MAX = 4_096;
 
 /** The trace has the format of worker threads, which the visualizer shows without a rerun. */
-export function recordRun(options: RunOptions): Trace {
+export function recordRun(options: ResolvedOptions): Trace {
   const recorder = new MemoryRecorder(EVENTS_MAX);
   const recordsMachines =
     typeof options.scenario === 'object' && 'recordsMachines' in options.scenario;

@@ -7,7 +7,7 @@ import type { Recorder, TraceBody } from '../../../runtime/trace/record.js';
 import { type Choice, millis } from '../choices.js';
 import { invariantName } from '../invariants.js';
 import type { Narrator, Violation } from '../kernel.js';
-import { PreparedRun, type RunOptions } from '../prepared-run.js';
+import { PreparedRun, type ResolvedOptions } from '../prepared-run.js';
 import type { Simulation } from '../simulation.js';
 import {
   type Description,
@@ -104,7 +104,7 @@ export interface StoryStyle {
 }
 
 /** Returns every step of a run, whether it fails or not. */
-export function transcriptOf(options: RunOptions, style: StoryStyle): string[] {
+export function transcriptOf(options: ResolvedOptions, style: StoryStyle): string[] {
   const recorder = new StoryRecorder(
     { syncs: true, heartbeats: true, replication: true },
     NO_FINAL_STEP,
@@ -116,7 +116,7 @@ export function transcriptOf(options: RunOptions, style: StoryStyle): string[] {
 }
 
 /** Returns undefined if the run does not fail. */
-export function storyOf(options: RunOptions, style: StoryStyle = {}): Story | undefined {
+export function storyOf(options: ResolvedOptions, style: StoryStyle = {}): Story | undefined {
   // The violation determines which steps matter, so a first run finds it.
   const first = new PreparedRun({ ...options, recorder: undefined, isOpen: false });
   const expected = first.runToViolation();

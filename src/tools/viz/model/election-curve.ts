@@ -1,8 +1,8 @@
 /** The model of the election time view: experiments, their elections, and links to these. */
 import type { Micros } from '../../../../actors/ports.js';
-import { SimulationSession } from '../../sim/index.js';
-import { type ElectionSettings, raftElection } from '../../sim/scenarios/raft/election.js';
-import { GIVE_UP_MESSAGES } from '../../sim/scenarios/raft/election-trial.js';
+import { type ElectionSettings, raftElection } from '../../scenarios/raft/election.js';
+import { GIVE_UP_MESSAGES } from '../../scenarios/raft/election-trial.js';
+import { SimulationSession } from '../../sim-api/index.js';
 import { PAPER_NODES, PAPER_RANGES, type PaperResults, RECOMMENDED } from './paper-elections.js';
 import type { Setup } from './player.js';
 import { toHash } from './share.js';

@@ -6,7 +6,7 @@ import {
   clientBinding,
   type ServerContext,
   serverBinding,
-} from '../../sim/scenarios/ledger.js';
+} from '../../scenarios/ledger.js';
 import type { Flight } from './flights.js';
 
 interface Snapshot {

@@ -9,14 +9,14 @@ import type { TraceHeader } from '../../../runtime/trace/record.js';
 import { reliableNamesOf } from '../../../services/system/messaging/link-kind.js';
 import { labOf } from '../../labs/course.js';
 import type { LabTest } from '../../labs/lab-test.js';
+import type { PicturedRun } from '../../sim/pictures.js';
 import {
   type DrivenRun,
   type Histories,
   type SessionOptions,
   type SimAction,
   SimulationSession,
-} from '../../sim/index.js';
-import type { PicturedRun } from '../../sim/pictures.js';
+} from '../../sim-api/index.js';
 import { USER_SYSTEM } from './describer.js';
 import type { Mark, MarkKind } from './marks.js';
 import { type ActionType, Playback } from './playback.js';

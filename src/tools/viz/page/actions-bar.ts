@@ -1,6 +1,6 @@
 /** The toolbar of actions for the current selection, with their keyboard shortcuts. */
 
-import { VISITOR } from '../../sim/scenarios/shards/manual-client.js';
+import { VISITOR } from '../../scenarios/shards/manual-client.js';
 import { type ActorState, hasCrashed } from '../model/actor-state.js';
 import { groupTitle } from '../model/groups.js';
 import { healingActions } from '../model/healing.js';

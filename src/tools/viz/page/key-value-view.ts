@@ -1,6 +1,7 @@
 /** The key/value tab: each replica's data, a form for puts and gets, and the latest replies. */
+
+import { checkedKeyRequest } from '../../scenarios/kv/manual-client.js';
 import type { DataRow } from '../../sim/scenario.js';
-import { checkedKeyRequest } from '../../sim/scenarios/kv/manual-client.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { dataTableOf } from './data-view.js';

@@ -2,7 +2,7 @@
 
 import { COURSE, type CourseLab, labOf } from '../../labs/course.js';
 import type { LabTest } from '../../labs/lab-test.js';
-import { LABS, SCENARIOS } from '../../sim/index.js';
+import { LABS, SCENARIOS } from '../../scenarios/index.js';
 import { loadedRaft, offeredTests, testOf } from '../model/scenarios.js';
 import { h } from './dom.js';
 

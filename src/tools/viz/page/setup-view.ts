@@ -5,7 +5,7 @@
 import { messageOf } from '../../../runtime/support/errors.js';
 import { isSameEvent } from '../../../runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
-import { readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
+import { readDriven, SCENARIOS, type Setting } from '../../sim-api/index.js';
 import { USER_SYSTEM } from '../model/describer.js';
 import { LivePlayer } from '../model/live-player.js';
 import { initialSetup, Player, type Setup } from '../model/player.js';

@@ -19,7 +19,7 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
       'Let the job run to its end.',
     ],
     answer: {
-      file: 'src/tools/sim/scenarios/mapreduce-tasks.ts',
+      file: 'src/tools/scenarios/mapreduce-tasks.ts',
       right: 'const contents = files.read(file);',
       wrong: "const contents = files.read(file) ?? '';",
       why:
@@ -43,7 +43,7 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
       'Let the job run to its end.',
     ],
     answer: {
-      file: 'src/tools/sim/scenarios/mapreduce-tasks.ts',
+      file: 'src/tools/scenarios/mapreduce-tasks.ts',
       right: 'for (const { file, attempt: lostMap } of attempt.inputs) {',
       wrong: 'for (const { file, attempt: lostMap } of files.allFor(attempt.task)) {',
       why:

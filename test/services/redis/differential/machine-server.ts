@@ -26,7 +26,7 @@ import {
   encodeVersions,
   type Watched,
 } from '../../../../src/services/redis/store/request.js';
-import { SingleRequestMachine } from '../../../../src/tools/sim/scenarios/redis/single-request-machine.js';
+import { SingleRequestMachine } from '../../../../src/tools/scenarios/redis/single-request-machine.js';
 import { encodeResp2, type Frame, frameOf } from './resp2.js';
 import type { Connection, RedisServer } from './servers.js';
 

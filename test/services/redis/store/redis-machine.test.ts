@@ -11,7 +11,7 @@ import {
   encodeVersions,
   type Watched,
 } from '../../../../src/services/redis/store/request.js';
-import { SingleRequestMachine } from '../../../../src/tools/sim/scenarios/redis/single-request-machine.js';
+import { SingleRequestMachine } from '../../../../src/tools/scenarios/redis/single-request-machine.js';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const words = (line: string): Uint8Array[] => line.split(' ').map(bytes);

@@ -14,7 +14,7 @@ import type { GoRaftCode } from '../../../../src/tools/labs/go-raft/go-code.js';
 import type { RaftScript } from '../../../../src/tools/labs/raft/raft-plan.js';
 import { type RaftUnderTest, testOn } from '../../../../src/tools/labs/raft/raft-test.js';
 import { FaultInjector } from '../../../../src/tools/labs/search/fault-injector.js';
-import { simulate } from '../../../../src/tools/sim/index.js';
+import { simulate } from '../../../../src/tools/sim-api/index.js';
 import {
   firstOrAll,
   HAS_REPEATS,

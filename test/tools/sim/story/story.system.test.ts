@@ -1,4 +1,5 @@
 import { type Test, test } from 'tap';
+import { withScenario } from '../../../../src/tools/scenarios/index.js';
 import type { RunOptions } from '../../../../src/tools/sim/prepared-run.js';
 import { storyOf } from '../../../../src/tools/sim/story/story.js';
 
@@ -7,7 +8,7 @@ const NO_FAULTS = { nodes: 2, keep: 'none', durationMicros: 2_000_000 };
 /** Checks the size of the first failing seed's story, and returns it with its rows unwrapped. */
 function told(t: Test, scenario: string, bug: string, options: Partial<RunOptions> = NO_FAULTS) {
   for (let seed = 1; seed <= 200; seed++) {
-    const lines = storyOf({ scenario, bug, seed, ...options })?.lines;
+    const lines = storyOf(withScenario({ scenario, bug, seed, ...options }))?.lines;
     if (lines === undefined) continue;
     const fits = lines.length <= 40 && lines.every((it) => it.length <= 100);
     t.ok(fits, `the story of ${bug} with seed ${seed} fits into 40 lines of 100 columns`);

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { decodeReply, type Reply } from '../../../../../src/services/redis/store/reply.js';
 import { encodeCommand } from '../../../../../src/services/redis/store/request.js';
-import { SingleRequestMachine } from '../../../../../src/tools/sim/scenarios/redis/single-request-machine.js';
+import { SingleRequestMachine } from '../../../../../src/tools/scenarios/redis/single-request-machine.js';
 
 const NOW_MS = 1_700_000_000_000;
 const MAX = 2n ** 63n - 1n;

@@ -9,7 +9,7 @@ import {
   encodeTransaction,
   writeCommand,
 } from '../../../../../src/services/redis/store/request.js';
-import { SingleRequestMachine } from '../../../../../src/tools/sim/scenarios/redis/single-request-machine.js';
+import { SingleRequestMachine } from '../../../../../src/tools/scenarios/redis/single-request-machine.js';
 
 const latin1 = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 
