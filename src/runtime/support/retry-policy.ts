@@ -127,6 +127,6 @@ function checkSynchronous(option: string, value: unknown): void {
 
 function checkedDelay(delayMs: unknown): number {
   if (typeof delayMs === 'number' && delayMs >= 0 && delayMs <= TIMER_MS_MAX) return delayMs;
-  const given = typeof delayMs === 'string' ? `'${delayMs.slice(0, 40)}'` : String(delayMs);
+  const given = typeof delayMs === 'number' ? delayMs : `a value of type ${typeof delayMs}`;
   throw new RangeError(`it must return milliseconds from 0 to ${TIMER_MS_MAX}, not ${given}`);
 }

@@ -165,8 +165,8 @@ test('a job can send to another instance, if its process has that machine', asyn
   ]);
   await cluster.advance();
   t.same(
-    [await notesOf(process, '2'), storedView(cluster, '3').record, errorCodes(cluster)],
-    [['go'], '', ['USAGE']],
+    [await notesOf(process, '2'), (await process.count()).waiting, errorCodes(cluster)],
+    [['go'], 1, ['USAGE']],
   );
 });
 
