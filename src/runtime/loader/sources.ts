@@ -15,6 +15,7 @@ import { jitiFor } from './typescript.js';
 const CONCLAVE_ROOT = fileURLToPath(new URL('../../../', new URL(import.meta.url)));
 
 const TEXT_FILE = /\.([cm]?[jt]sx?|json)$/;
+const MAY_BE_COMMONJS = /\.c?[jt]s$/;
 /** A module that is valid UTF-8 may contain a NUL character, but not among its first bytes. */
 const MARK_BYTES = 4;
 /** Node.js throws these errors for a file that only the compiler can load. */
@@ -110,7 +111,7 @@ function parse(
 ): void {
   const enter = (path: SyntaxPath): void => {
     const { type, loc } = path.node;
-    const specifier = importedBy(path.node)?.value;
+    const specifier = literalOf(importedBy(path.node));
     if (typeof specifier === 'string') onImport(specifier, loc.start.line);
     if (type === 'AwaitExpression' && path.getFunctionParent() === null) {
       file.awaitLines.push(loc.start.line);
@@ -126,7 +127,10 @@ function parse(
     filename: file.path,
     ts: TYPESCRIPT_FILE.test(file.path),
     jsx: file.path.endsWith('x'),
-    babel: { plugins: [{ pre }] },
+    babel: {
+      plugins: [{ pre }],
+      parserOpts: { allowReturnOutsideFunction: MAY_BE_COMMONJS.test(file.path) },
+    },
   });
   if (result?.error?.loc !== undefined) file.syntaxErrorLine = result.error.loc.line;
 }
@@ -135,6 +139,11 @@ function importedBy(node: SyntaxNode): SyntaxNode | null | undefined {
   if (node.callee?.type === 'Import' || node.callee?.name === 'require') return node.arguments?.[0];
   if (node.type === 'TSExternalModuleReference') return node.expression;
   return node.importKind === 'type' ? undefined : node.source;
+}
+
+/** The value of a literal. A template literal with substitutions has none. */
+function literalOf(node: SyntaxNode | null | undefined): unknown {
+  return node?.quasis?.length === 1 ? node.quasis[0]?.value.cooked : node?.value;
 }
 
 /** Returns an error for a file in UTF-16 or UTF-32, which neither Node.js nor a compiler reads. */

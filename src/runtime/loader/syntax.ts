@@ -9,6 +9,7 @@ export interface SyntaxNode extends Readonly<Partial<Record<ChildKey, SyntaxNode
   readonly type: string;
   readonly name?: string;
   readonly value?: unknown;
+  readonly quasis?: readonly { readonly value: { readonly cooked?: string } }[];
   readonly importKind?: string;
   readonly await?: boolean;
   readonly arguments?: readonly SyntaxNode[];

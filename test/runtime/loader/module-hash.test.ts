@@ -8,7 +8,9 @@ const OWN = {
   'static.js': "export * from './deep.js';",
   'deep.js': "import './main.ts';",
   'typed.ts': 'export const fee: number = 1;',
-  'required.cjs': '',
+  'required.cjs': "if (process.env.SKIP) return; require('./after-return.cjs');",
+  'after-return.cjs': '',
+  'template.js': '',
   'dynamic.js': '',
   'aliased.js': '',
   'rates.json': '1',
@@ -20,6 +22,8 @@ const PROJECT = {
     import { fee } from './typed.js';
     import rates from './rates.json' with { type: 'json' };
     require('./required.cjs');
+    await import(\`./template.js\`);
+    await import(\`./unused.js\${fee}\`);
     await import('./dynamic.js');`,
   'unused.js': '',
   'package.json': JSON.stringify({ type: 'module', imports: { '#alias': './aliased.js' } }),
