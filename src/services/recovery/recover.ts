@@ -22,7 +22,7 @@ import { makeDirectories } from '../../runtime/storage/files/make-directories.js
 import { metadataMissing } from '../../runtime/storage/files/metadata-errors.js';
 import { type Abortable, interrupted, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, storageError, usage } from '../../runtime/support/errors.js';
-import { checkOptions } from '../../runtime/support/misspelt.js';
+import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import { type VerifiedBackup, verifyFile } from '../../store/backup/backup-file.js';
 import {
@@ -62,9 +62,21 @@ export interface RecoverOptions extends Abortable {
   readonly output?: BackupDestination;
   /** For a directory of `startReplicated`: the module of the state machine that wrote the log. */
   readonly stateMachine?: string | URL;
+  /** The stored name of the code, from the refusal. It lets an edited module replay the log. */
+  readonly codeVersion?: string;
   /** The certificates for asking the other members; default: those that the server last used. */
   readonly certs?: string;
 }
+
+const OPTIONS: NamesOf<RecoverOptions> = {
+  dataDir: 0,
+  confirm: 0,
+  output: 0,
+  stateMachine: 0,
+  codeVersion: 0,
+  certs: 0,
+  signal: 0,
+};
 
 /**
  * The result of `recover`.
@@ -84,17 +96,20 @@ export interface RecoveryResult {
  * majority is lost for good. Writes that did not reach this server are lost. Rejects with
  * `DATA_LOCKED` while a server uses the directory, with `REFUSED` if another member of the cluster
  * runs or `confirm` returns false, and with `USAGE` or `DATA_CORRUPT` if there is no usable data.
+ * Also rejects with `USAGE` if `stateMachine` would replay operations of other code.
  *
  * @example
  * await recover({ dataDir: './data', confirm: ({ missingShards }) => missingShards.length === 0 });
  * const store = await startStore({ dataDir: './data' });
  */
 export async function recover(options: RecoverOptions): Promise<RecoveryResult> {
-  const names = { dataDir: 0, confirm: 0, output: 0, stateMachine: 0, certs: 0, signal: 0 };
-  checkOptions('recover', options, names);
+  checkOptions('recover', options, OPTIONS);
   const { dataDir, confirm, output } = options ?? {};
   if (typeof dataDir !== 'string' || (typeof confirm === 'function') === (output !== undefined)) {
     throw usage('recover() needs dataDir, and either the function confirm or an output');
+  }
+  if (options.codeVersion !== undefined && options.stateMachine === undefined) {
+    throw usage("a code version has no effect without the state machine's module: give both");
   }
   const signal = signalOf(options);
   let release = (): void => {};
@@ -119,7 +134,7 @@ export async function recover(options: RecoverOptions): Promise<RecoveryResult> 
 }
 
 async function recoverLocked(
-  { dataDir, confirm, output, stateMachine, certs }: RecoverOptions,
+  { dataDir, confirm, output, stateMachine, codeVersion, certs }: RecoverOptions,
   signal: AbortSignal | undefined,
 ): Promise<RecoveryResult> {
   const path = join(dataDir, BACKUP_FILE);
@@ -134,7 +149,7 @@ async function recoverLocked(
   }
   if (!hasStore(dataDir)) throw noStore(dataDir);
   const unasked = output === undefined ? await assertOthersStopped(dataDir, certs) : [];
-  const { report: found, backup } = await readStoppedStore(dataDir, stateMachine);
+  const { report: found, backup } = await readStoppedStore(dataDir, stateMachine, codeVersion);
   const report = { ...found, warnings: [...found.warnings, ...unasked] };
   if (output !== undefined) {
     await saveBackup(backup(), output, signal);

@@ -32,7 +32,7 @@ import { readStoredLayout } from '../../store/stored-layout.js';
 import { scriptEngine } from '../redis/script-engine.js';
 import { RedisMachine } from '../redis/store/redis-machine.js';
 import { CODE_TAG_BYTES } from '../replicated/code-name.js';
-import { hasCodeRecord, ranWithOtherFiles } from '../replicated/code-record.js';
+import { checkRecoveryCode, hasCodeRecord } from '../replicated/code-record.js';
 import { wrapGlobals } from '../replicated/entry-globals.js';
 import { loadStateMachine } from '../replicated/load-machine.js';
 import { SeededMachine } from '../replicated/seeded-machine.js';
@@ -75,15 +75,17 @@ export interface StoppedStore {
 export async function readStoppedStore(
   dataDir: string,
   stateMachine: string | URL | undefined,
+  codeVersion: string | undefined,
 ): Promise<StoppedStore> {
   // A user's state machine must get the same times and random values as in its replicas.
   const unwrap = stateMachine === undefined ? undefined : wrapGlobals();
-  return replayStore(dataDir, stateMachine).finally(unwrap);
+  return replayStore(dataDir, stateMachine, codeVersion).finally(unwrap);
 }
 
 async function replayStore(
   dataDir: string,
   stateMachine: string | URL | undefined,
+  codeVersion: string | undefined,
 ): Promise<StoppedStore> {
   const warnings: string[] = [];
   const { description, groups, hadCode, machineOf } = readStoredLayout(dataDir, () => {
@@ -96,9 +98,7 @@ async function replayStore(
   const { content, shards } = description;
   const create = await contentFactory(dataDir, content, stateMachine, hadCode);
   const hash = stateMachine && (await hashModule(moduleUrl(stateMachine)));
-  if (hash && ranWithOtherFiles(dataDir, hash)) {
-    warnings.push(`${stateMachine} is not the code that wrote the log, so the state may differ.`);
-  }
+  if (hash) checkRecoveryCode(dataDir, hash, codeVersion);
   const found = groups.flatMap(({ gid, nodes }) => {
     const best = replayBest(dataDir, nodes, () => machineOf(gid, create), warnings);
     return best === undefined ? [] : [{ gid, ...best }];

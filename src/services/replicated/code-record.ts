@@ -12,7 +12,7 @@ import {
   readLayoutFile,
   writeLayoutFile,
 } from '../../runtime/storage/files/layout-file.js';
-import { storageError, usage } from '../../runtime/support/errors.js';
+import { type ConclaveError, storageError, usage } from '../../runtime/support/errors.js';
 import { clusterNameOf, codeNameOf, codeTagOf } from './code-name.js';
 import { wouldReplay } from './pending-replay.js';
 
@@ -36,11 +36,40 @@ export function hasCodeRecord(dataDir: string): boolean {
   return existsSync(join(dataDir, FILE));
 }
 
-/** Whether the last run had other files than these, and did not close with a snapshot. */
-export function ranWithOtherFiles(dataDir: string, hash: ModuleHash): boolean {
+/**
+ * Throws `USAGE` if a recovery would replay operations of other code. The files of the last run
+ * need no `codeVersion`. The caller must hold the directory's lock.
+ */
+export function checkRecoveryCode(dataDir: string, hash: ModuleHash, codeVersion?: string): void {
+  const name = codeNameOf(hash, codeVersion);
   const last = readRecord(dataDir);
-  if (last === undefined || last.isSnapshotted) return false;
-  return last.sha256 !== hash.module || (last.name !== undefined && last.imports !== hash.imports);
+  if (last === undefined || hasSameFiles(last, hash) || codeVersion === nameOf(last)) return;
+  if (!hasOtherOperations(dataDir, last, name)) return;
+  const override = `--code-version ${nameOf(last)}, or codeVersion: '${nameOf(last)}'`;
+  throw codeChanged(dataDir, 'Recover with the earlier code', override);
+}
+
+function nameOf({ name, sha256 }: Recorded): string {
+  return name ?? codeNameOf({ module: sha256, imports: undefined });
+}
+
+/** A record without a name has no hash of the imports. */
+function hasSameFiles(last: Recorded, { module, imports }: ModuleHash): boolean {
+  return last.sha256 === module && (last.name === undefined || last.imports === imports);
+}
+
+function hasOtherOperations(dataDir: string, last: Recorded, name: string): boolean {
+  // A record without a name also lacks the `codeVersion`, but a cluster's entries have its tag.
+  const ownTag = last.name === undefined ? codeTagOf(clusterNameOf(name)) : undefined;
+  return wouldReplay(dataDir, { wasSnapshotted: last.isSnapshotted, ownTag });
+}
+
+function codeChanged(dataDir: string, remedy: string, override: string): ConclaveError {
+  return usage(
+    `the state machine's code has changed, and ${dataDir} has operations that no snapshot ` +
+      'covers. Replaying them with other code could change acknowledged results, so nothing ' +
+      `was changed. ${remedy}. If the edit does not affect those operations, pass ${override}`,
+  );
 }
 
 function readRecord(dataDir: string): Recorded | undefined {
@@ -62,9 +91,9 @@ export class CodeRecord {
   readonly #last: Recorded | undefined;
 
   /** Changes no data. Rejects with `USAGE` if the code would replay operations of other code. */
-  static async open(dataDir: string, hash: ModuleHash, name: string): Promise<CodeRecord> {
-    const record = new CodeRecord(dataDir, hash, name);
-    await record.#refuseOtherCode();
+  static async open(dataDir: string, hash: ModuleHash, codeVersion?: string): Promise<CodeRecord> {
+    const record = new CodeRecord(dataDir, hash, codeNameOf(hash, codeVersion));
+    await record.#refuseOtherCode(codeVersion);
     return record;
   }
 
@@ -85,28 +114,24 @@ export class CodeRecord {
     writeLayoutFile(join(this.#dataDir, FILE), recorded);
   }
 
-  async #refuseOtherCode(): Promise<void> {
+  async #refuseOtherCode(codeVersion: string | undefined): Promise<void> {
     const dataDir = this.#dataDir;
     const last = this.#last;
     if (last === undefined) return;
-    const stored = last.name ?? codeNameOf({ module: last.sha256, imports: undefined });
-    const hasOnlyHash = last.name === undefined;
-    if (stored === this.#name || (hasOnlyHash && last.sha256 === this.hash.module)) return;
-    // A record without a name also lacks the `codeVersion`, but a cluster's entries have its tag.
-    const ownTag = hasOnlyHash ? codeTagOf(clusterNameOf(this.#name)) : undefined;
+    const stored = nameOf(last);
+    if (codeVersion === stored) return;
+    // An equal name is not enough: other files may have run since, with that name as `codeVersion`.
+    const hasSameName = last.name === undefined || stored === this.#name;
+    if (hasSameName && hasSameFiles(last, this.hash)) return;
     const release = await holdDirectory(dataDir).catch((cause: unknown) => {
       throw storageError(`the data directory ${dataDir} cannot be used`, cause);
     });
     try {
-      if (!wouldReplay(dataDir, { wasSnapshotted: last.isSnapshotted, ownTag })) return;
+      if (!hasOtherOperations(dataDir, last, this.#name)) return;
     } finally {
       release();
     }
-    throw usage(
-      `the state machine's code has changed, and ${dataDir} has operations that no snapshot ` +
-        'covers. Replaying them with other code could change acknowledged results, so nothing ' +
-        'was changed. Start the earlier code, call close(), and then make the edit. If the edit ' +
-        `does not affect those operations, pass codeVersion: '${stored}'`,
-    );
+    const remedy = 'Start the code that ran last, call close(), and then make the edit';
+    throw codeChanged(dataDir, remedy, `codeVersion: '${stored}'`);
   }
 }

@@ -122,7 +122,8 @@ async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
   const hash = await hashModule(moduleUrl(options.stateMachine));
   const name = codeNameOf(hash, codeVersion);
   const stateMachine = { url: hash.url, hash: codeVersion === undefined ? hash : undefined };
-  const record = dataDir === undefined ? undefined : await CodeRecord.open(dataDir, hash, name);
+  const record =
+    dataDir === undefined ? undefined : await CodeRecord.open(dataDir, hash, codeVersion);
   // A state that is smaller than its share of the default limit is not worth measuring.
   const count = typeof replicas === 'number' ? replicas : REPLICAS;
   const shareBytes = defaultMaxBytes(machineBytes(), count) / count;

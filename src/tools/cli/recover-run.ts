@@ -13,7 +13,7 @@ const OLD_CLUSTER =
   'that cannot reach this server would still form the old cluster, and accept writes.';
 
 export async function runRecover({ values, output, signal }: RecoverInvocation): Promise<ExitCode> {
-  const { data: dataDir, yes, output: file, stateMachine, certs } = values;
+  const { data: dataDir, yes, output: file, stateMachine, codeVersion, certs } = values;
   if (dataDir === undefined) throw usage('give --data, the data directory of a surviving server');
   if (file === '-') throw usage('--output must be the path of a file');
   const confirm = async (report: RecoveryReport): Promise<boolean> => {
@@ -30,6 +30,7 @@ export async function runRecover({ values, output, signal }: RecoverInvocation):
     ...(file === undefined ? { confirm } : { output: backupDestination(file, output) }),
     ...(certs !== undefined && { certs }),
     ...(stateMachine !== undefined && { stateMachine }),
+    ...(codeVersion !== undefined && { codeVersion }),
   });
   output.report(result);
   const { report, keptIn } = result;

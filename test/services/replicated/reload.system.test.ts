@@ -8,6 +8,7 @@ import {
   type ReplicatedOptions,
   startReplicated,
 } from '../../../src/services/kv/index.js';
+import { recover } from '../../../src/services/recovery/recover.js';
 import { wouldReplay } from '../../../src/services/replicated/pending-replay.js';
 import { until } from '../../until.js';
 
@@ -100,6 +101,53 @@ test('reload: after a crash, other code starts only if it has nothing to replay'
   const codeVersion = REFUSAL.exec(refusal)?.[1] as string;
   t.equal(await (await open('data', { ...one, codeVersion })).read(), 1099);
   t.equal(await (await open('covered', one)).submit(100), 1099);
+});
+
+test('reload: after an override, the earlier code counts as other code', async (t) => {
+  const { setFee, open } = project(t);
+  const keepsLog = { replicas: 1, maxRaftState: -1 };
+  const first = await open('data', keepsLog);
+  await first.submit(100);
+  await first.close();
+  setFee(1);
+  const refusal = await open('data', keepsLog).then(String, ({ message }: Error) => message);
+  const codeVersion = REFUSAL.exec(refusal)?.[1] as string;
+  const edited = await open('data', { ...keepsLog, codeVersion });
+  t.equal(await edited.submit(-29), 69);
+  await edited.close();
+  setFee(0);
+  await t.rejects(open('data', keepsLog), { code: 'USAGE', message: refusal });
+  t.equal(await (await open('data', { ...keepsLog, codeVersion })).read(), 71);
+});
+
+test('reload: recover replays operations only with their code, or its stored name', async (t) => {
+  const { folder, stateMachine, setFee, open, copyTo } = project(t);
+  const account = await open('data', { replicas: 1, codeVersion: 'v1' });
+  await account.submit(100);
+  copyTo('crashed');
+  await account.close();
+  const output = join(folder, 'backup');
+  const run = (name: string, options = {}) => {
+    return recover({ dataDir: join(folder, name), stateMachine, output, ...options });
+  };
+  await t.resolves(run('crashed'), 'the same files need no name');
+  setFee(1);
+  const refusal = { code: 'USAGE', message: /code has changed.*--code-version v1/ };
+  await t.rejects(run('crashed'), refusal);
+  await t.rejects(run('crashed', { codeVersion: 'v2' }), refusal);
+  await t.resolves(run('crashed', { codeVersion: 'v1' }));
+  await t.rejects(run('crashed', { codeVersion: 'v1', stateMachine: undefined }), /no effect/);
+  await t.resolves(run('data'), 'a snapshot covers all operations');
+
+  const path = join(folder, 'crashed', 'state-machine.json');
+  const { version, sha256, isSnapshotted } = JSON.parse(readFileSync(path, 'utf8'));
+  writeFileSync(path, JSON.stringify({ version, sha256, isSnapshotted }));
+  await t.resolves(run('crashed'), 'a record without a name knows only the module');
+  writeFileSync(stateMachine, '// edited', { flag: 'a' });
+  await t.rejects(run('crashed'), { code: 'USAGE' });
+  await t.resolves(run('crashed', { codeVersion: sha256.slice(0, 12) }));
+  rmSync(path);
+  await t.resolves(run('crashed'), 'a directory without a record');
 });
 
 test('reload: a replica that missed operations would get them with the other code', async (t) => {

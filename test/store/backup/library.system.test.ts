@@ -1,7 +1,6 @@
 /** Backup, restore and recovery of the library's stores, state machines and durable statecharts. */
 import { createReadStream, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { t as file } from 'tap';
 import { assign, createMachine, fromPromise, sendTo } from 'xstate';
 import { type Durable, instanceRef } from '../../../src/entry/durable.js';
@@ -16,9 +15,6 @@ import {
   startStore,
   startTelemetry,
 } from '../../../src/entry/lazy.js';
-import { hashModule } from '../../../src/runtime/loader/module-hash.js';
-import { codeNameOf } from '../../../src/services/replicated/code-name.js';
-import { CodeRecord } from '../../../src/services/replicated/code-record.js';
 import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { ask, freePorts } from '../bootstrap/fleet.js';
 import { copyDirectory } from './directories.js';
@@ -117,14 +113,9 @@ test('startReplicated: a backup starts a cluster, and one of its servers is reco
     .finally(() => Promise.all(servers.map((it) => it.close())));
   t.ok((second ?? 0) > lost, 'the log index does not go back');
   await t.rejects(recover({ dataDir, confirm: () => true }), /--state-machine/);
-  // After a crash, the code record says that the log has operations to replay.
-  const hash = await hashModule(pathToFileURL(stateMachine).href);
-  (await CodeRecord.open(dataDir, hash, codeNameOf(hash))).write({ isSnapshotted: false });
   const edited = join(root, 'edited.mjs');
   writeFileSync(edited, `${TICKETS}\n`);
-  rmSync(from);
-  const { report } = await recover({ dataDir, stateMachine: edited, output: from });
-  t.match(report?.warnings, [/is not the code that wrote the log/]);
+  await t.rejects(recover({ dataDir, stateMachine: edited, output: from }), /code has changed/);
   t.same((await recover({ dataDir, stateMachine, confirm: () => true })).report?.warnings, []);
   await using recovered = await startReplicated({ stateMachine, dataDir });
   t.same(await recovered.read(), [first, second]);

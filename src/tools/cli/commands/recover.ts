@@ -11,6 +11,9 @@ const options = {
   stateMachine: text('--state-machine <file>', {
     text: 'for a directory of startReplicated: the module of the state machine',
   }),
+  codeVersion: text('--code-version <name>', {
+    text: 'the stored name of the code, which lets an edited module replay the log',
+  }),
   certs: text('--certs <dir>', {
     text: 'the certificates for asking the other servers whether they run',
     shown: 'those that the server last used',
