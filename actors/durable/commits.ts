@@ -121,8 +121,8 @@ function upgradedRow(shard: ShardState, before: Row | undefined, row: Row, commi
 }
 
 /**
- * The messages that outlive a commit with an empty record. A delete drops only the messages of a
- * stuck or missing instance. The others were about to be handled, so they wait like later ones.
+ * The messages that outlive a commit with an empty record. A delete drops the messages of a stuck
+ * instance, and only the command line drops those of a missing one. Others wait like later ones.
  */
 function inboxAfterRemoval(
   shard: ShardState,
@@ -137,8 +137,9 @@ function inboxAfterRemoval(
   }
   // The command line deletes with a `COMMIT`, which has no `change`.
   const isDelete = commit.extension?.isDelete ?? (change === undefined || !hasFailed);
-  const isStuck = lacksState(row.record) || isFailing(row.record);
-  return isDelete && isStuck ? NONE : inboxAfter(row, commit);
+  const isStuck = isFailing(row.record) && !row.isAwaited;
+  const isDropped = change === undefined && lacksState(row.record);
+  return isDelete && (isStuck || isDropped) ? NONE : inboxAfter(row, commit);
 }
 
 /**

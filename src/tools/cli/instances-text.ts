@@ -315,7 +315,7 @@ function decodeInstance(view: View) {
 function reasonForWaiting({ inbox }: View): string {
   const [first] = inbox;
   if (first === undefined || inbox.some(createsRecipient)) return NO_WORKER;
-  return `a message ('${eventTypeOf(first)}') waits for this instance; create it, or use delete`;
+  return `a message ('${eventTypeOf(first)}') waits; create this instance, or delete --force`;
 }
 
 function headingOf({ machine, id, value, status, error }: ReturnType<typeof instanceOf>): string {

@@ -11,6 +11,7 @@ import {
   isStaleRevision,
   type Operation,
   PLACEHOLDER,
+  PLAIN_COMMIT,
   READ,
   type ReplyOf,
   type RequestOf,
@@ -305,7 +306,9 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug, knownSeed?: number
       request: (it, shard, { store }) => {
         const { version, record } = store.ask(shard, READ, it);
         if (record !== PLACEHOLDER) return it;
-        return { ...it, expected: version, record: '', extension: undefined };
+        const { host, key } = it;
+        store.ask(shard, COMMIT, { ...PLAIN_COMMIT, host, key, expected: version, record: '' });
+        return { ...it, expected: 0 };
       },
     }),
   ],

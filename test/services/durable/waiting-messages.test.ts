@@ -1,7 +1,15 @@
 /** A message to a missing instance waits until that instance exists, or an operator drops it. */
 import { test } from 'tap';
-import { DELIVER, OVERDUE, READ, TRACKED_POLL } from '../../../actors/durable/protocol.js';
+import {
+  DELIVER,
+  OVERDUE,
+  PLAIN_COMMIT,
+  READ,
+  TRACKED_COMMIT,
+  TRACKED_POLL,
+} from '../../../actors/durable/protocol.js';
 import { instanceRef } from '../../../src/entry/durable.js';
+import { deleteInstance, type ShardWriter } from '../../../src/services/durable/api/delegation.js';
 import {
   deploy,
   errorCodes,
@@ -136,8 +144,26 @@ test('a delete keeps a message that a healthy instance has not handled yet', asy
   cluster.store.ask(0, DELIVER, { from: 1, to: 0, first: 0, messages });
   await ref.delete();
   t.equal(await waiting(), 1);
-  await ref.delete();
-  t.equal(await waiting(), 0, 'a delete of the missing instance drops it');
+  await t.rejects(ref.delete(), { code: 'NOT_FOUND' });
+  await process.create('1');
+  t.same(await notesOf(process), ['a'], 'a repeated delete keeps it too');
+});
+
+test('only a forced delete of an operator drops the messages of a missing instance', async (t) => {
+  const { cluster, process, post, waiting } = await start();
+  await post('a');
+  const commit = { ...PLAIN_COMMIT, host: 'an old host', key: 'm/1', record: '' };
+  const expected = storedView(cluster).version;
+  t.match(cluster.store.ask(0, TRACKED_COMMIT, { ...commit, expected }), { status: 'done' });
+  t.equal(await waiting(), 1, 'the delete() of a host of cluster version 6 keeps them');
+  const ask: Untyped = async (shard: number, operation: Untyped, request: Untyped) => {
+    return cluster.store.ask(shard, operation, request);
+  };
+  const store = { host: 'cli', shards: 1, showsPlaceholders: true, ask } as ShardWriter;
+  const deadline = { timeoutMs: 0, signal: new AbortController().signal };
+  await t.rejects(deleteInstance(store, 'm/1', deadline), { code: 'NOT_FOUND', message: /force/ });
+  t.equal(await waiting(), 1);
+  await deleteInstance(store, 'm/1', deadline, { force: true });
   await process.create('1');
   t.same(await notesOf(process), []);
 });

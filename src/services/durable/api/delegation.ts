@@ -15,6 +15,7 @@ import {
   shardOf,
   type View,
 } from '../../../../actors/durable/protocol.js';
+import { awaitsCreation } from '../../../../actors/durable/rows.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { performance, sleep } from '../../../runtime/support/timers.js';
 import { COMMANDS } from '../definition.js';
@@ -79,16 +80,23 @@ export async function readInstance(store: ShardReader, key: string): Promise<Vie
   return view;
 }
 
-/** Needs no worker, so it also deletes the instances of a machine that no process has any more. */
+/**
+ * Needs no worker, so it also deletes the instances of a machine that no process has any more.
+ * Only `force` drops the messages that wait for a missing instance.
+ */
 export async function deleteInstance(
   store: ShardWriter,
   key: string,
   deadline: Deadline,
+  { force = false }: { readonly force?: boolean | undefined } = {},
 ): Promise<void> {
   let conflicts = 0;
   const isDeleted = await poll(deadline, async () => {
     const view = await readInstance(store, key);
     if (hasValidLock(view)) return false;
+    if (!force && awaitsCreation(view.record, view.inbox)) {
+      throw notFound(key, 'messages wait for it; create it, or add --force to drop them');
+    }
     const commit = { key, expected: view.version, record: '', conflicts: conflicts++ };
     return (await write(store, commit)) > 0;
   });

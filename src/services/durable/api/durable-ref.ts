@@ -163,7 +163,8 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
 
   /**
    * Deletes the instance, cancels its timers and stops its jobs. No exit action runs. If the
-   * instance is stuck or missing, this also drops the messages that wait for it.
+   * instance is stuck, this also drops the messages that wait for it. Rejects with `NOT_FOUND` if
+   * the instance is missing, and then keeps those messages.
    */
   delete(options?: RequestOptions): Promise<void> {
     return call(this.#backend, this.#key, options, () => {

@@ -5,6 +5,7 @@
  */
 
 import { isTruncated } from '../../../../actors/durable/messages.js';
+import { PLACEHOLDER } from '../../../../actors/durable/protocol.js';
 import { NO_HEADER, type RecordHeader } from '../../../../machines/durable/header.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
 import { loadFailure, notFound, skipRefused } from '../instance-errors.js';
@@ -128,9 +129,9 @@ export class Batch {
     return this.#seal();
   }
 
-  /** A delete must work even if the record cannot be loaded. */
+  /** A delete must work even if the record cannot be loaded. A placeholder is no instance. */
   #delete(): this {
-    const exists = this.#view.record !== '';
+    const exists = this.#view.record !== '' && this.#view.record !== PLACEHOLDER;
     this.draft.tree = undefined;
     this.isDelete = true;
     if (exists) this.record = '';

@@ -38,7 +38,7 @@ const options = {
   }),
   all: toggle('--all', 'retry, skip: every instance whose work has failed or was set aside'),
   rollback: toggle('--rollback', 'deploys: roll back the latest deploys that have no process'),
-  force: toggle('--force', 'skip: also drop the result of a promise that succeeded'),
+  force: toggle('--force', "skip: drop a promise's result; delete: drop waiting messages"),
   cursor: text('--cursor <cursor>', { text: 'list: continue an earlier list' }),
   idempotencyKey: text('--idempotency-key <key>', { text: 'send: makes it safe to repeat' }),
   strict: toggle('--strict', 'send: fail if the event takes no transition'),
