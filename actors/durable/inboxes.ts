@@ -2,7 +2,7 @@
 import { limit } from '../../machines/limits.js';
 import { getOrAdd } from '../get-or-add.js';
 import { noteGrowth, type Row } from './instance-table.js';
-import { convertTimes, createsRecipient, mergeByTime, sentMicrosOf } from './messages.js';
+import { convertTimes, createsRecipient, isPinned, mergeByTime, sentMicrosOf } from './messages.js';
 import {
   CREATING,
   type DELIVER,
@@ -31,7 +31,11 @@ export function deliver(
   const missing: string[] = [];
   for (const [key, added] of bodies) {
     let row = shard.table.get(key);
-    if (shard.isUpgraded || added.some(createsRecipient)) row ??= newPlaceholder(shard, key);
+    if (shard.isUpgraded && (row === undefined || row.record === PLACEHOLDER)) {
+      keepMessages(shard, key, added);
+      continue;
+    }
+    if (added.some(createsRecipient)) row ??= newPlaceholder(shard, key);
     if (row === undefined) missing.push(key);
     else if (!ignoresMessages(row)) receive(shard, row, added);
   }
@@ -39,9 +43,10 @@ export function deliver(
   return { next: next + fresh.length, missing };
 }
 
-/** Keeps the messages of a removed row for the next instance with its key. */
+/** Keeps messages for the next instance with this key, which would ignore the pinned ones. */
 export function keepMessages(shard: ShardState, key: string, inbox: readonly string[]): void {
-  if (inbox.length > 0) receive(shard, newPlaceholder(shard, key), inbox);
+  const kept = shard.isUpgraded ? inbox.filter((body) => !isPinned(body)) : inbox;
+  if (kept.length > 0) receive(shard, shard.table.get(key) ?? newPlaceholder(shard, key), kept);
 }
 
 function newPlaceholder(shard: ShardState, key: string): Row {

@@ -7,7 +7,7 @@
 import { limit } from '../../machines/limits.js';
 import { HEADER, type Transfer } from './protocol.js';
 
-const KINDS = { plain: `${HEADER}m`, creating: `${HEADER}c` };
+const KINDS = { plain: `${HEADER}m`, creating: `${HEADER}c`, pinned: `${HEADER}p` };
 const SOURCE_AT = KINDS.plain.length;
 const TIME_AT = SOURCE_AT + 4;
 const PAYLOAD_AT = TIME_AT + 14;
@@ -19,6 +19,18 @@ export const VIEW_INBOX_BYTES = limit('durable.viewInboxBytes', 16 * 1024, [1, 1
 export function withEnvelope(payload: string, from: number, creates: boolean): string {
   const source = from.toString(16).padStart(TIME_AT - SOURCE_AT, '0');
   return (KINDS[creates ? 'creating' : 'plain'] + source).padEnd(PAYLOAD_AT, '0') + payload;
+}
+
+/**
+ * Marks a message that only one incarnation of its recipient accepts. Hosts and shards of cluster
+ * version 6 treat such a message as a plain one.
+ */
+export function pinned(body: string): string {
+  return KINDS.pinned + body.slice(SOURCE_AT);
+}
+
+export function isPinned(body: string): boolean {
+  return body.startsWith(KINDS.pinned);
 }
 
 export function payloadOf(body: string): string {

@@ -115,6 +115,8 @@ export type Effect =
       readonly handlerBytes: number;
 
       readonly creates: boolean;
+      /** Only the incarnation that the message names accepts it. */
+      readonly isPinned?: boolean;
     }
   /** A plain action has subscribed to an actor. The subscription ends if the step is undone. */
   | { readonly type: 'subscription'; readonly undo: () => void }

@@ -2,7 +2,7 @@
  * Checks that the shards keep accepted work: a message to a missing instance waits for that
  * instance, and a send applies once while its idempotency key must be remembered.
  */
-import { isTruncated } from '../../../actors/durable/messages.js';
+import { isPinned, isTruncated } from '../../../actors/durable/messages.js';
 import {
   type COMMIT,
   IDEMPOTENCY_KEYS_MAX,
@@ -49,9 +49,9 @@ export class RetentionChecker {
     const before = this.#next.get(lane) ?? 0;
     if (next <= before) return;
     this.#next.set(lane, next);
-    for (const { key } of messages.slice(before - first, next - first)) {
+    for (const { key, body } of messages.slice(before - first, next - first)) {
       const { record } = this.#read(key);
-      if (!lacksState(record)) continue;
+      if (!lacksState(record) || isPinned(body)) continue;
       if (record === PLACEHOLDER) this.#uses.delete(key);
       this.#waiting.set(key, (this.#waiting.get(key) ?? 0) + 1);
       this.#checkInbox(key);

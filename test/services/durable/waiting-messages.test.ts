@@ -168,6 +168,32 @@ test('only a forced delete of an operator drops the messages of a missing instan
   t.same(await notesOf(process), []);
 });
 
+test('a message to a child of a deleted instance does not wait', async (t) => {
+  const cluster = new TestCluster();
+  const src = createMachine({ on: { a: { actions: untyped.sendParent({ type: 'a' }) } } });
+  const introduce = sendTo(instanceRef('m', 'from'), ({ self }: Untyped) => {
+    return { type: 'meet', child: self.getSnapshot().children.child };
+  });
+  const on = {
+    ...NOTED,
+    introduce: { actions: introduce },
+    meet: { actions: assign({ child: ({ event }: Untyped) => event.child }) },
+    relay: { actions: sendTo(({ context }: Untyped) => context.child, { type: 'a' }) },
+  };
+  const process = await deploy(cluster, createMachine({ invoke: { id: 'child', src }, on }));
+  const sender = await process.create('from');
+  const ref = await process.create('1');
+  await ref.send({ type: 'introduce' });
+  await cluster.advance();
+  await sender.send({ type: 'relay' });
+  await cluster.advance();
+  t.same(await notesOf(process), ['a']);
+  await ref.delete();
+  await sender.send({ type: 'relay' });
+  await cluster.advance();
+  t.same([(await process.count()).waiting, cluster.errors], [0, []]);
+});
+
 test('a creation that fails keeps the messages', async (t) => {
   for (const options of [{}, { repeatActions: false }, { repeatActions: true }]) {
     const { cluster, process, post, waiting, ref } = await start({ ...options, maxAttempts: 1 });
