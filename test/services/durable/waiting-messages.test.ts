@@ -88,6 +88,46 @@ test('a creating message neither waits for earlier messages nor overtakes them',
   }
 });
 
+test('a call that creates the instance does not overtake the messages', async (t) => {
+  const event = { type: 'd' };
+  const signal = { to: 0, event, incarnation: undefined, create: { input: undefined } };
+  const calls: Record<string, (started: Awaited<ReturnType<typeof start>>) => Promise<unknown>> = {
+    send: ({ ref }) => ref.send(event, { create: true, idempotencyKey: 'k' }),
+    batch: ({ process, ref }) => Promise.all([process.create('1'), ref.send(event)]),
+    signal: ({ process, cluster }) => {
+      process.backend.host.call('m/1', { type: 'signal', signal }, () => {});
+      return cluster.advance();
+    },
+  };
+  for (const [name, call] of Object.entries(calls)) {
+    for (const data of ['', 'beyond the view'.repeat(1_000)]) {
+      for (const options of [{}, { repeatActions: false }]) {
+        const started = await start(options);
+        const { cluster, process, post } = started;
+        for (const type of 'abc') await post(type, false, data);
+        cluster.dropsHints = true;
+        await call(started);
+        t.same([await notesOf(process), cluster.errors], [[...'abcd'], []], name);
+      }
+    }
+  }
+});
+
+test('a creation that is repeated after a crash does not overtake the messages', async (t) => {
+  const { cluster, process, machine, hooks, post } = await start({ repeatActions: true });
+  await post('a');
+  hooks.onEntry = process.kill;
+  const create = { input: undefined };
+  const request = { type: 'send', event: { type: 'b' }, create, idempotencyKey: 'k' } as const;
+  process.backend.host.call('m/1', request, fail);
+  await cluster.advance();
+  hooks.onEntry = () => {};
+  const next = await deploy(cluster, machine, { repeatActions: true });
+  await cluster.advance(2 * LEASE_MS);
+  await next.get('1').send({ type: 'b' }, { create: true, idempotencyKey: 'k' });
+  t.same(await notesOf(next), ['a', 'b']);
+});
+
 test('an event that a promise sends through a reference waits too', async (t) => {
   const cluster = new TestCluster();
   const src = untyped.fromPromise(async ({ input: to }: Untyped) => {

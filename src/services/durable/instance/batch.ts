@@ -5,14 +5,14 @@
  */
 
 import { isTruncated } from '../../../../actors/durable/messages.js';
-import { PLACEHOLDER } from '../../../../actors/durable/protocol.js';
+import { lacksState, PLACEHOLDER } from '../../../../actors/durable/protocol.js';
 import { NO_HEADER, type RecordHeader } from '../../../../machines/durable/header.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
 import { loadFailure, notFound, skipRefused } from '../instance-errors.js';
 import { failureIdOf, isBlocked, keysOnlyRecord, recordOf, withHeader } from '../record/header.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
 import { DEFERRED } from '../xstate/deferred.js';
-import { encodeCall } from '../xstate/pending-calls.js';
+import { createCallOf, encodeCall } from '../xstate/pending-calls.js';
 import { checkLoadable, loadTree, storedWorkOf, upgradeBeforeFailure } from '../xstate/record.js';
 import { deadlineOf } from '../xstate/timers.js';
 import { BATCH_BYTES, type Request, type Result } from './calls.js';
@@ -120,10 +120,13 @@ export class Batch {
     // A closing host still records its probations, but must not take a new lock.
     if (!requests.every(({ type }) => type === 'recovery')) this.#catchUp(requests);
     for (const request of requests) {
-      if (needsOwnBatch(request) || this.#isFull) break;
+      if (needsOwnBatch(request) || this.#isFull || this.#mustAwaitInbox) break;
       // No event may overtake the message, but a read shows the state before it.
       if (this.steps.leftMessage !== undefined && request.type !== 'read') break;
-      this.results.push(this.#handle(request));
+      const result = this.#handle(request);
+      // The request has only created the instance. A later batch applies its event.
+      if (this.#mustAwaitInbox && request.type !== 'create') break;
+      this.results.push(result);
       if (this.#awaitsJob || (request.type === 'read' && request.endsBatch)) break;
     }
     return this.#seal();
@@ -153,7 +156,11 @@ export class Batch {
       if (request.type === 'read' && request.endsBatch) break;
       const { type } = request;
       if (type !== 'send' && type !== 'signal' && (type !== 'create' || this.draft.tree)) continue;
-      const step = encodeCall(this.steps.codec, request, this.#options.maxRecordBytes);
+      // After a crash, a stored event would run before the waiting messages.
+      if ((this.#mayHideMessages || this.#view.hasOlderMessages) && pending.length > 0) break;
+      const call = this.#mayHideMessages ? createCallOf(request) : request;
+      if (call === undefined) continue;
+      const step = encodeCall(this.steps.codec, call, this.#options.maxRecordBytes);
       pending.push(step);
       bytes += step.encoded.length;
     }
@@ -286,6 +293,7 @@ export class Batch {
       if (step === pending[0]) lifecycle.send({ type: 'stepSucceeded' });
       else if (pending.length > 0) this.#endsEarly = true;
     }
+    if (this.#view.hasOlderMessages && steps.consumed === inbox.length) this.#endsEarly = true;
   }
 
   #handle(request: Request): Result {
@@ -303,7 +311,9 @@ export class Batch {
         return incarnation === undefined && to === 0 ? draft.postpone(event) : undefined;
       }
       const isStep = type === 'create' || type === 'send' || type === 'signal';
-      error = blocker ?? (isStep ? steps.apply(request)?.error : notFound(this.#options.key));
+      if (!isStep) return blocker ?? notFound(this.#options.key);
+      const creation = this.#mayHideMessages ? createCallOf(request) : undefined;
+      error = blocker ?? steps.apply(creation ?? request)?.error;
     } else if (type === 'create') return undefined;
     else if (type === 'signal') error = steps.applyOrStore(tree, request.signal);
     else if (type === 'send' && steps.isDuplicate(request)) error = steps.reuseOfKey(request);
@@ -352,6 +362,19 @@ export class Batch {
     // Other hosts assume that a record without a header has a new snapshot for their subscribers.
     this.record = hasSteps ? record : withHeader(record);
     return this;
+  }
+
+  /** The instance has a row without a state, so its view may omit messages that wait for it. */
+  get #mayHideMessages(): boolean {
+    return this.#view.record !== '' && lacksState(this.#view.record);
+  }
+
+  /**
+   * This batch has created such an instance. The reply to the commit returns the waiting messages,
+   * and no call may overtake them.
+   */
+  get #mustAwaitInbox(): boolean {
+    return this.#mayHideMessages && this.draft.load() !== undefined;
   }
 
   /** Pending steps are committed one by one, so that a crash counts against the right step. */

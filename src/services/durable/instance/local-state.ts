@@ -57,6 +57,8 @@ export class LocalState {
   tree: ActorTree | undefined;
   /** The view has the messages that were sent up to this time. A later timer needs a flush. */
   settledMicros = 0;
+  /** The time of the creation, while messages that waited for it may be beyond the view; or 0. */
+  createdMicros = 0;
   /** The newest version that arrived without its notice, whose events are still to come; or 0. */
   unnoticedVersion = 0;
   /** The encoded events for jobs that this host cannot run, until it hands those jobs over. */
@@ -121,6 +123,7 @@ export class LocalState {
     const { inbox, idempotencyKeys } = this.view;
     // The shard returns the messages that have waited for the creation.
     const returned = record === '' ? NONE : reply.views[0]?.inbox;
+    if (returned && isTruncated(returned)) this.createdMicros = nowMicros;
     if (batch.steps.consumed > 0 && isTruncated(inbox)) this.settledMicros = 0;
     this.view = {
       key: this.options.key,

@@ -20,6 +20,8 @@ export interface Lookup {
 /** A view whose `idempotencyKeys` include the keys in `found`. */
 export interface DetailedView extends View {
   readonly found?: Found;
+  /** Messages that waited for the creation may follow the inbox, so the calls must wait too. */
+  readonly hasOlderMessages?: true;
 }
 
 /** The idempotency keys of the calls that a batch may take, including the stored calls. */

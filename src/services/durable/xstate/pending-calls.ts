@@ -25,6 +25,15 @@ export function creationOf(request: StepRequest): Creation | undefined {
   return request.type === 'send' ? request.create : request.signal.create;
 }
 
+/** The request without its event. Undefined if the request creates no instance. */
+export function createCallOf(request: StepRequest): StepRequest | undefined {
+  if (request.type === 'create') return request;
+  const creation = creationOf(request);
+  const idempotencyKey = callerOfRequest(request)?.idempotencyKey;
+  const key = idempotencyKey !== undefined && { idempotencyKey };
+  return creation && { type: 'create', input: creation.input, ...key };
+}
+
 export function callerOfRequest(request: StepRequest): PendingCall['caller'] {
   return request.type === 'signal' ? undefined : { idempotencyKey: request.idempotencyKey };
 }
