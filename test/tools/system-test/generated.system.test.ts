@@ -2,7 +2,7 @@
  * Runs a generated system and a generated script under `startSystem`, `testSystem` and the
  * simulator. After each step, all three must show the same outcome and the same states.
  */
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { t as suite, type Test } from 'tap';
 import type { AnyMachineSnapshot } from 'xstate';
@@ -101,10 +101,10 @@ async function observe(system: System): Promise<Observation> {
   };
 }
 
-async function* onThreads(directory: string, script: readonly ScriptStep[]) {
+async function* onThreads(module: string, script: readonly ScriptStep[]) {
   await using system = await startSystem({
-    module: join(directory, 'system.mjs'),
-    dataDir: join(directory, 'data'),
+    module,
+    dataDir: join(dirname(module), 'data'),
     fsync: false,
     shareThreads: true,
     threads: 1,
@@ -196,12 +196,14 @@ async function compareHosts(t: Test, seed: number, outcomes: Set<string>): Promi
     testSystem: await underTestSystem(definition, script),
     'the simulator': inSimulator(definition, script, seed),
   };
+  // This process caches each module by its path, so every system needs a file name of its own.
+  const file = `system-${seed}.mjs`;
   const directory = t.testdir({
-    'system.mjs': `import { generateSystem } from ${JSON.stringify(GENERATOR)};
+    [file]: `import { generateSystem } from ${JSON.stringify(GENERATOR)};
       export default generateSystem(${seed});`,
   });
   let at = 0;
-  for await (const real of onThreads(directory, script)) {
+  for await (const real of onThreads(join(directory, file), script)) {
     for (const [host, observations] of Object.entries(others)) {
       const observed = { ...real, ...observations[at] };
       if (isDeepStrictEqual(observed, real)) continue;
