@@ -45,6 +45,8 @@ export interface OverviewLayoutOptions {
   readonly badges?: boolean | Size;
   /** Folds even short event lists. The default is true with `badges`. */
   readonly foldEvents?: boolean;
+  /** The paths of the states that `foldEvents` does not apply to. */
+  readonly keepEvents?: readonly string[];
   /** The size that the drawing should fit. Default: 640×380. */
   readonly size?: Size;
 }
@@ -105,9 +107,10 @@ export function layoutForWindow(
 /** With a `stretch`, the states are always laid out in rows. */
 function layoutWith(
   overview: Overview,
-  { badges = false, foldEvents = badges !== false, size = PANE }: OverviewLayoutOptions,
+  options: OverviewLayoutOptions,
   stretch?: number,
 ): OverviewLayout {
+  const { badges = false, foldEvents = badges !== false, keepEvents, size = PANE } = options;
   checkStateCount(overview.name, overview.states.length);
   const space = badges === true ? BADGES : badges || undefined;
   const names = new StateNames(overview.name, overview.states);
@@ -116,7 +119,8 @@ function layoutWith(
   });
   const parents = new Set(overview.states.map(({ parent }) => parent));
   const nodes = [rootOf(overview), ...overview.states].map((state) => {
-    const list = eventListOf(state, foldEvents ? FOLDING.compact : FOLDING.normal);
+    const isFolded = foldEvents && !keepEvents?.includes(state.path);
+    const list = eventListOf(state, isFolded ? FOLDING.compact : FOLDING.normal);
     return nodeOf({ state, isFrame: parents.has(state.path), ...list }, space);
   });
   const { drawn, chips, folds } = partsOf(nodes, arrows);

@@ -1,19 +1,24 @@
 /** Answers the visualizer's requests to the system that `conclave run` has started. */
 import { readableCopy } from '../../runtime/trace/readable-copy.js';
 import type { ActorInspection } from '../../services/system/application/inspection.js';
-import { memberAddress } from '../../services/system/messaging/addresses.js';
+import { splitLetterId } from '../../services/system/links/dead-letters.js';
+import { memberAddress, ownerOf } from '../../services/system/messaging/addresses.js';
 import type { FamilyRef, RunningSystem } from '../../services/system/options.js';
 import type { ScenarioRequest } from '../sim/scenario.js';
 import {
+  type Backlog,
   type Example,
   eventOf,
   type InstanceState,
   KEYS_PER_PAGE,
   type KeyPage,
+  type LetterSummary,
 } from '../viz/live/system-requests.js';
 
 /** The browser gets only the earliest timers of an actor. */
 const TIMERS_MAX = 50;
+/** The browser gets only the oldest dead letters of an actor. */
+const LETTERS_MAX = 20;
 
 /** `running` is undefined until the actors have started. Resolves with the text for the browser. */
 export async function answerRequest(
@@ -23,7 +28,13 @@ export async function answerRequest(
 ): Promise<string> {
   if (request.type === 'requests') return JSON.stringify(examples);
   if (running === undefined) throw new RangeError('the actors are still starting; try again');
+  if (request.type === 'backlogs') return JSON.stringify(backlogsOf(running));
+  if (request.type === 'retry') {
+    await running.deadLetters.retry(String(request['letter']));
+    return 'The receiver has handled the dead letter.';
+  }
   const name = String(request['actor']);
+  if (request.type === 'letters') return JSON.stringify(await lettersOf(running, name));
   const own = <Ref>(all: Readonly<Record<string, Ref>>): Ref | undefined =>
     Object.hasOwn(all, name) ? all[name] : undefined;
   const family = own(running.families);
@@ -42,6 +53,22 @@ export async function answerRequest(
   const event = eventOf(request);
   await target.send(event);
   return `${target.name} has received “${event.type}”.`;
+}
+
+function backlogsOf(running: RunningSystem): Record<string, Backlog> {
+  const { actors, families } = running.health();
+  const all = Object.entries({ ...actors, ...families });
+  return Object.fromEntries(
+    all.map(([name, { waiting, deadLetters }]) => [name, { held: waiting, deadLetters }]),
+  );
+}
+
+async function lettersOf(running: RunningSystem, name: string): Promise<LetterSummary[]> {
+  const letters = await running.deadLetters.list();
+  const own = letters.filter(({ id }) => ownerOf(splitLetterId(id).driver) === name);
+  return own.slice(0, LETTERS_MAX).map(({ id, sender, receiver, event, error }) => {
+    return { id, text: `${event.type} from ${sender} to ${receiver}: ${error.message}` };
+  });
 }
 
 function stateOf({ snapshot, timers, error, isRunning }: ActorInspection): InstanceState {

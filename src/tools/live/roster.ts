@@ -3,12 +3,13 @@
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { TraceBody, TraceEvent } from '../../runtime/trace/record.js';
+import { ownerOf } from '../../services/system/messaging/addresses.js';
 
 const KEPT = new Set<TraceBody['type']>(['state', 'exit', 'server', 'pause', 'resume']);
 
 export class Roster {
   readonly #last = new Map<Address, Map<TraceBody['type'], TraceEvent>>();
-  /** The last error of each actor, which stays after a restart. */
+  /** The last error of each actor, which stays until the actor is killed. */
   readonly #errors = new Map<Address, TraceEvent>();
 
   update(events: readonly TraceEvent[]): void {
@@ -19,6 +20,8 @@ export class Roster {
         for (const actor of event.actors) this.#last.set(actor, new Map());
       }
       if (event.type === 'log' && event.level === 'error') this.#errors.set(event.actor, event);
+      if (event.type === 'exit' && event.reason !== 'failed')
+        this.#errors.delete(ownerOf(event.actor));
       if (KEPT.has(event.type)) this.#keep(event);
     }
   }

@@ -49,6 +49,8 @@ interface Queue {
 }
 
 export class ReliableQueues implements Queues, MessageKeeper {
+  /** The number of dead letters so far, by the name of their receiving actor or family. */
+  readonly deadLetters = new Map<Address, number>();
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #ends = new Map<Address, QueueEnd>();
@@ -113,7 +115,7 @@ export class ReliableQueues implements Queues, MessageKeeper {
   /** Adds a row to the story, if the current turn of the receiver handles a reliable message. */
   noteDeadLetter(receiver: Address, reason: string): void {
     const { current } = this.#ends.get(actorOf(receiver)) ?? {};
-    if (current !== undefined) this.#narrateDeadLetter(current, reason);
+    if (current !== undefined) this.#addDeadLetter(current, reason);
   }
 
   keep(envelope: Envelope, deliver: () => boolean): (() => void) | undefined {
@@ -150,7 +152,7 @@ export class ReliableQueues implements Queues, MessageKeeper {
     if (!handles(earlier, to, type) || handles(system, to, type)) return true;
     const reason = `the new machine of '${to}' does not handle '${type}'`;
     coverage.note('deployWarning', `a pending message became a dead letter, because ${reason}`);
-    this.#narrateDeadLetter(envelope, reason);
+    this.#addDeadLetter(envelope, reason);
     return false;
   }
 
@@ -218,7 +220,8 @@ export class ReliableQueues implements Queues, MessageKeeper {
     narrator.say(to, text, from);
   }
 
-  #narrateDeadLetter(envelope: Envelope, reason: string): void {
+  #addDeadLetter(envelope: Envelope, reason: string): void {
+    this.deadLetters.set(envelope.to, (this.deadLetters.get(envelope.to) ?? 0) + 1);
     const { from, to } = endsOf(envelope);
     const text = `${messageText(envelope.payload)} from ${from} to ${to}`;
     this.#sim.narrate(envelope.to, `keeps ${text} as a dead letter, because ${reason}`);

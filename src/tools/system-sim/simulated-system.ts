@@ -40,12 +40,12 @@ export class SimulatedSystem {
   readonly checks: Checks;
   readonly linearizability: Linearizability | undefined;
   readonly queues: ReliableQueues;
+  readonly stubs: Stubs;
   readonly #run: SystemRun;
   readonly #sim: Simulation;
   readonly #names: SystemNames;
   readonly #faults: FaultHooks | undefined;
   readonly #watchStep: StepWatcher | undefined;
-  readonly #stubs: Stubs;
   /** The actors and members that have yet to store the steps of their restart. */
   readonly #recovering = new Set<Address>();
   readonly #deploy: DeployLoader | undefined;
@@ -77,7 +77,7 @@ export class SimulatedSystem {
     this.#deploy = earlier && new DeployLoader(run, earlier.#run.system);
     // A stub may change the memory.
     const onRun = (): void => this.#check();
-    this.#stubs = new Stubs(run, { memory: this.checks.memory, faults, onRun });
+    this.stubs = new Stubs(run, { memory: this.checks.memory, faults, onRun });
     if (this.#names.families.size > 0) sim.splitLinks(laneOf);
     // The input may be a part of the memory, whose changes a restarted actor must not see.
     for (const [name, spec] of specsOf(system)) {
@@ -230,10 +230,10 @@ export class SimulatedSystem {
       onMicrostep: (event, transitions) => run.coverage.noteEvent(event.type, transitions),
       run: (name, step, event) => this.#step(name, event, () => withGlobals(step)),
       invoke: (name, invoke, listener) => {
-        return this.#stubs.start({ name, spec, context, invoke, listener, random: stubRandom });
+        return this.stubs.start({ name, spec, context, invoke, listener, random: stubRandom });
       },
       checkLateSend: (name) => {
-        if (this.#stubs.isRunning) return;
+        if (this.stubs.isRunning) return;
         const problem = `the actor '${name}' uses self.send() after its step`;
         throw usage(`${problem}, which a simulation cannot replay; use 'after', or an invoke`);
       },

@@ -11,7 +11,7 @@ export interface StubWorld {
   readonly memory: unknown;
   readonly random: Pick<Prng, 'uint32'>;
   /** Returns the position of the option that `choose` takes. By default, `random` selects it. */
-  pick?(count: number): number | undefined;
+  pick?(count: number, options: readonly unknown[]): number | undefined;
   onKeyRead?(): void;
   /** The caller waits for a promise that the stub returns. */
   readonly awaitsPromise?: boolean;
@@ -85,7 +85,8 @@ export class StubCall {
       throw usage(this.misuse);
     }
     const { length } = options;
-    const position = world.pick?.(length) ?? Math.floor((world.random.uint32() / 2 ** 32) * length);
+    const picked = world.pick?.(length, options);
+    const position = picked ?? Math.floor((world.random.uint32() / 2 ** 32) * length);
     this.chosen.push(options[position]);
     return options[position];
   }

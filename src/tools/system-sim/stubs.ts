@@ -45,6 +45,9 @@ export interface StubStart {
 
 export type StubRun = StubStart & { readonly stub: StubCall };
 
+/** Returns the position of an option. `caller` is the actor or the member that invokes the stub. */
+type Chooser = (caller: Address, stub: string, options: readonly unknown[]) => number | undefined;
+
 /** Throws `USAGE` if an invoke has no stub. */
 export function assertStubs(system: SystemDefinition): void {
   for (const { machine } of specsOf(system).values()) {
@@ -62,6 +65,8 @@ export function assertStubs(system: SystemDefinition): void {
 export class Stubs {
   /** Whether a stub's code is running now. */
   isRunning = false;
+  /** Lets the playground's user pick the option of `choose`. Undefined leaves it to the seed. */
+  chooser: Chooser | undefined;
   readonly #run: SystemRun;
   readonly #parts: StubParts;
 
@@ -166,10 +171,14 @@ export class Stubs {
   }
 
   /** Calls the stub itself, and notes that for the summary. */
-  #callStub({ stub, random, context }: StubRun, run: (world: StubWorld) => unknown): unknown {
+  #callStub(call: StubRun, run: (world: StubWorld) => unknown): unknown {
+    const { name, stub, random, context } = call;
     const { coverage } = this.#run;
     coverage.note('stub', stub.name);
-    const { memory, faults, pick = (count) => faults?.pick?.(context.name, count) } = this.#parts;
+    const { memory, faults } = this.#parts;
+    const usualPick: StubWorld['pick'] = (count, options) =>
+      this.chooser?.(name, stub.name, options) ?? faults?.pick?.(context.name, count);
+    const { pick = usualPick } = this.#parts;
     const output = run({ memory, random, pick });
     // A function is a valid result, or a cleanup.
     if (typeof output === 'object' && isCode(output)) {

@@ -2,18 +2,19 @@
 import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
 import { repeatTest, test } from '../../repeats.js';
-import { inChromium, waitUntil } from './chromium.js';
-import { click } from './controls.js';
+import { inChromium, reload, waitUntil } from './chromium.js';
+import { click, clickInMenu } from './controls.js';
 import { serve, shows } from './served-system.js';
 
 tap.setTimeout(300_000);
 
 const PLAYGROUND = 'playground app.ts --port 0 --no-open';
 const IMPORTS = `import { defineSystem, member } from 'conclave/system';
-import { assign, createMachine, enqueueActions, fromPromise, setup } from 'xstate';
+import { assign, createMachine, enqueueActions, fromPromise, sendTo, setup } from 'xstate';
 `;
 
 const SHOP = `${IMPORTS}
+let wraps = 0;
 const order = setup({
   guards: { hasItems: ({ context }) => context.items.length > 0 },
   actors: { charge: fromPromise(async () => 'ok') },
@@ -28,6 +29,7 @@ const order = setup({
         add: { actions: assign({ items: ({ context, event }) => [...context.items, event.name] }) },
         pay: { guard: 'hasItems', target: 'paid', description: 'needs an item' },
         crash: 'crashing',
+        wrap: { guard: () => { if (wraps++ === 0) throw new Error('no paper'); return true; } },
       },
     },
     crashing: { invoke: { src: 'charge', onDone: { actions: () => { throw new Error('no <b>card'); } } } },
@@ -36,14 +38,14 @@ const order = setup({
   },
 });
 const feeder = createMachine({
-  on: { fill: { actions: enqueueActions(({ enqueue }) => {
+  on: { wrap: { actions: sendTo(member('order', 'k35'), { type: 'wrap' }) }, fill: { actions: enqueueActions(({ enqueue }) => {
     for (let at = 10; at < 50; at++) enqueue.sendTo(member('order', 'k' + at), { type: 'add', name: 'x' });
   }) } },
 });
 export default defineSystem({
-  actors: { feeder: { machine: feeder } },
+  actors: { feeder: { machine: feeder, persist: true } },
   families: { order: { machine: order, persist: true } },
-  stubs: { charge: () => 'ok' },
+  stubs: { charge: ({ choose }) => choose(['ok', 'declined']) },
   requests: {
     order: { keys: ['A', 'B'], events: [{ type: 'add', name: 'tea' }, { type: 'add', name: 'jam' }, 'pay'] },
   },
@@ -53,6 +55,31 @@ export default defineSystem({
 const arrow = (page: Page, hasText: string) =>
   page.locator('.arrow.enabled .label, .event.enabled', { hasText });
 const submit = (page: Page) => page.click('.send-event .primary');
+
+/** Sends an event to the actor, or to the family's selected member. */
+async function sendEvent(page: Page, actor: string, type: string): Promise<void> {
+  await page.click(`[data-actor="${actor}"]`);
+  await click(page, 'send event');
+  await page.selectOption('.send-event select', type);
+  await submit(page);
+}
+
+/** Kills, restarts and pauses the family, whose selected member has one item. */
+async function disturbFamily(page: Page, item: string): Promise<void> {
+  await page.click('[data-do="kill"]');
+  await shows(page, '[data-actor="order"] .term', 'down');
+  await sendEvent(page, 'order', 'add');
+  await shows(page, '#status', 'order is down, so the event was not sent');
+  await page.click('[data-do="restart"]');
+  await shows(page, '[data-actor="order"] .term', /^[1-9]\d* member/);
+  await page.click('[data-do="pause"]');
+  await shows(page, '[data-actor="order"] .term', 'paused');
+  await sendEvent(page, 'order', 'add');
+  await shows(page, '#status', 'order is paused');
+  await shows(page, '[data-actor="order"] .backlog', '1 held');
+  await page.click('[data-do="resume"]');
+  await shows(page, '.member-lookup output', `[${item}, tea]`);
+}
 
 /** Creates the member B, whose guard refuses to pay before an item is added. */
 async function payForB(t: Test, page: Page): Promise<void> {
@@ -69,7 +96,6 @@ async function payForB(t: Test, page: Page): Promise<void> {
   await page.click('#tab-state');
   await shows(page, '#panel-state', /order#B.*after 900000: in 1[0-5] min/s);
   await page.click('#tab-chart');
-  await page.click('.fold.enabled');
   await arrow(page, 'add').click();
   t.equal(await page.inputValue('.send-event input'), 'B');
   await click(page, '{"name":"jam"}');
@@ -79,9 +105,7 @@ async function payForB(t: Test, page: Page): Promise<void> {
 
 /** Creates 40 members, and selects one from the second page of their list. */
 async function findMember(page: Page): Promise<void> {
-  await page.click('[data-actor="feeder"]');
-  await arrow(page, 'fill').click();
-  await submit(page);
+  await sendEvent(page, 'feeder', 'fill');
   await shows(page, '[data-actor="order"] .term', '41 members');
   await page.click('[data-actor="order"]');
   await page.click('.badge[data-in="open"]');
@@ -95,8 +119,17 @@ test('the playground plays a shop by clicks on its arrows', inChromium, async (t
   const { page, stop } = await serve(t, PLAYGROUND, /http:.*\n/, SHOP);
   await page.evaluate('conclave.setSpeed(10)');
   await payForB(t, page);
-  await shows(page, '#cluster .why', 'Play skips to the next timer');
-  await shows(page, '#play', 'Play');
+  t.equal(await arrow(page, 'crash').count(), 0, 'only the events of requests are marked');
+  await disturbFamily(page, 'jam');
+  await shows(page, '#cluster .why', '“time out” fires “after 15min” of order#B');
+  await shows(page, '#prompt', 'Play skips to “after 15min” of order#B');
+  await reload(page);
+  await shows(page, '.member-lookup output', '[jam, tea]');
+  await clickInMenu(page, 'Share');
+  await shows(page, '#status', 'Others need your code and the file from Save trace');
+  await click(page, 'Replay');
+  await shows(page, '#play', 'Pause');
+  await shows(page, '#prompt', 'Play skips to');
   await page.locator('.arrow.enabled', { hasText: 'pay' }).press('Enter');
   await shows(page, '.badge[data-in="paid"] text', '1 × order');
   t.equal(await page.locator('.chart .timer').count(), 0);
@@ -111,6 +144,11 @@ test('the playground plays a shop by clicks on its arrows', inChromium, async (t
   await shows(page, '.badge[data-in="expired"] text', '39 × order');
   await shows(page, '#search', /Never reached: \d state/);
   await page.locator('.unreached[data-state="crashing"]').waitFor();
+  await page.click('.member-lookup [data-key="A"]');
+  await sendEvent(page, 'order', 'crash');
+  await shows(page, '#prompt', 'The stub “charge” of order#A chooses');
+  await click(page, 'declined');
+  await shows(page, '#broken', 'no <b>card');
   await stop();
 });
 
@@ -129,8 +167,15 @@ test(
     t.notMatch(await page.textContent('#panel-events'), /handled/);
     await page.click('#tab-chart');
     await findMember(page);
-    await arrow(page, 'crash').click();
-    await submit(page);
+    await sendEvent(page, 'feeder', 'wrap');
+    await shows(page, '[data-actor="order"] .backlog', '1 dead letter');
+    await page.click('[data-actor="order"]');
+    await shows(page, '#letters', /wrap from feeder to order#k35.*no paper/s);
+    await click(page, 'retry');
+    await shows(page, '#exception:visible', 'no paper');
+    await disturbFamily(page, 'x');
+    t.notOk(await page.isVisible('#exception'), 'a restart by hand clears the exception');
+    await sendEvent(page, 'order', 'crash');
     await shows(page, '[data-actor="order"]', '1 of 41 failed');
     await page.fill('.member-lookup:visible input', '');
     await arrow(page, 'pay').click();

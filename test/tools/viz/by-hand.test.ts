@@ -12,7 +12,6 @@ import { rowsAround } from '../../../src/tools/viz/model/event-rows.js';
 import { LeafNames } from '../../../src/tools/viz/model/leaf-names.js';
 import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
 import { systemNowText } from '../../../src/tools/viz/model/now-text.js';
-import { Pacing } from '../../../src/tools/viz/model/pacing.js';
 import type { Playback } from '../../../src/tools/viz/model/playback.js';
 import {
   keyThatHandles,
@@ -39,18 +38,6 @@ const order = createMachine({
     paid: { type: 'final' },
     expired: {},
   },
-});
-
-test('after an event by hand, playback stops before a wait that it would shorten', async (t) => {
-  const player = alone(order);
-  const pacing = new Pacing();
-  const playsOn = () => pacing.advance(player, 60_000, () => false);
-  player.act({ type: 'ask', request: { type: 'send', actor: 'a', event: 'add', fields: '' } });
-  pacing.stopsAtWaits = true;
-  t.same([playsOn(), playsOn(), stateOf(player, 'a').value], [false, false, 'open']);
-  t.ok(player.time < SECOND, 'the long wait has not begun');
-  pacing.stopsAtWaits = false;
-  t.same([playsOn(), stateOf(player, 'a').value], [true, 'expired']);
 });
 
 test('an ignored event names each guard that refused it, and no guard runs twice', async (t) => {

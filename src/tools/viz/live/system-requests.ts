@@ -14,17 +14,37 @@ import type { ListedRequest } from '../../../services/system/requests.js';
 export type SystemRequest =
   /** `fields` is JSON text. `key` selects the member if the actor is a family. */
   | { type: 'send'; actor: string; key: string; event: string; fields: string }
-  /** Only on threads, like the next two. The answer is an `InstanceState` as JSON, or `null`. */
+  /** Only on threads, like the next five. The answer is an `InstanceState` as JSON, or `null`. */
   | { type: 'member'; actor: string; key: string }
   /** The answer is a `KeyPage`. */
   | ({ type: 'members' } & MemberQuery)
   /** The answer lists each `Example`. */
   | { type: 'requests' }
-  /** Only in the playground, like the next two. Sends the event of `requests` with this type. */
+  /** The answer has a `Backlog` for each actor and family. */
+  | { type: 'backlogs' }
+  /** The answer lists the oldest dead letters that the actor stores, each as a `LetterSummary`. */
+  | { type: 'letters'; actor: string }
+  | { type: 'retry'; letter: string }
+  /** Only in the playground, like all that follow. Sends the event of `requests` with this type. */
   | { type: 'request'; actor: string; key: string; event: string }
   /** Fires the actor's next timer. */
   | { type: 'timeout'; actor: string }
+  /** Picks the option at this position for a call of `choose` in the next step. */
+  | { type: 'choose'; option: number }
   | { type: 'duplicate'; message: number };
+
+/** The messages that an actor or a family has not handled. */
+export interface Backlog {
+  /** They wait for a restart, a resume or a link. */
+  readonly held: number;
+  readonly deadLetters: number;
+}
+
+export interface LetterSummary {
+  readonly id: string;
+  /** Names the event, its two ends and the reason. */
+  readonly text: string;
+}
 
 export interface PendingTimer {
   /** The type of the event that the timer delivers. */

@@ -22,8 +22,10 @@ export interface ActorState {
   readonly clockAheadMicros: Micros;
   /** Set for a family. */
   readonly members?: MemberCounts;
-  /** The last exception, even if the actor has restarted since. */
-  readonly exception?: string;
+  /** The last exception. It outlasts the restart after a crash, but not that after a kill. */
+  readonly exception?: string | undefined;
+  /** True from the kill of an actor that has an exception until its restart. */
+  readonly wasKilled?: boolean;
 }
 
 export const NOT_STARTED: ActorState = {

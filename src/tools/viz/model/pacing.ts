@@ -2,13 +2,14 @@
  * Plays a user's system at a pace that a reader can follow, whatever its latencies and timeouts:
  * playback slows down for each message, and hurries through each wait.
  */
+import type { Micros } from '../../../../actors/ports.js';
 import type { Playback } from './playback.js';
 import { isStep } from './step-scale.js';
 
 /** How long the quickest message in flight takes on screen, at normal speed. */
 const FLIGHT_MS = 900;
 /** How long a wait takes on screen, unless it is too short to be a timeout. */
-const WAIT_MS = 700;
+export const WAIT_MS = 700;
 const SHORT_WAIT = { micros: 5_000, ms: 30 };
 const FLIGHTS_MAX = 50;
 
@@ -16,16 +17,56 @@ export class Pacing {
   /** Playback time that has passed, but is too short to advance the run by a microsecond. */
   #spareMs = 0;
 
-  /** True after an event by hand. Playback then stops before each wait that it would shorten. */
-  stopsAtWaits = false;
+  /** True from an action by hand until the user presses Play. */
+  #followsAction = false;
+  /** The position at which the user has pressed Play. The wait that begins there passes. */
+  #passedPosition: number | undefined;
+  /** The moment at which a replay pauses. The waits before it pass. */
+  #replayEnd: { readonly position: number; readonly time: Micros } | undefined;
 
-  /** The clock stops while the run has nothing left to do. Returns false if it stops at a wait. */
+  /** Call this when the user presses Play. */
+  passWait({ position }: Playback): void {
+    this.#followsAction = false;
+    this.#passedPosition = position;
+  }
+
+  /** Call this after an action by hand. Playback then stops before the next long wait. */
+  followAction(): void {
+    this.#followsAction = true;
+    this.#passedPosition = undefined;
+    this.#replayEnd = undefined;
+  }
+
+  /** Seeks to the first step. A simulation then plays up to the moment that was shown. */
+  replay(player: Playback): void {
+    const { position, time, recording } = player;
+    const start = recording.stepScale.timeAt(0);
+    const isUnfinished = this.#replayEnd !== undefined && position < this.#replayEnd.position;
+    if (!isUnfinished) {
+      const end =
+        time > start ? { position, time } : { position: recording.length, time: player.endTime };
+      this.#replayEnd = recording.isSimulated ? end : undefined;
+    }
+    this.#passedPosition = undefined;
+    player.seek(start);
+  }
+
+  /** Whether playback pauses at the moment shown, because a long wait begins. */
+  stopsAtWait(player: Playback): boolean {
+    const { recording, position, nextAt = 0 } = player;
+    if (this.#replayEnd !== undefined || !isAtLongWait(player)) return false;
+    return this.#followsAction || nextAt - recording.timeOf(position) > player.unattendedMicros;
+  }
+
+  /** The clock stops while the run has nothing left to do. Returns false if playback pauses. */
   advance(player: Playback, passedMs: number, isLate: () => boolean): boolean {
     let leftMs = passedMs + this.#spareMs;
     this.#spareMs = 0;
     for (let next = player.nextAt; next !== undefined && !isLate(); next = player.nextAt) {
       const { time, position } = player;
-      if (this.stopsAtWaits && next > time && isAtLongWait(player)) return false;
+      if (this.#endsReplay(player)) return false;
+      if (next > time && position !== this.#passedPosition && this.stopsAtWait(player))
+        return false;
       const rate = microsPerMs(player, next);
       const micros = Math.min(next - time, Math.floor(leftMs * rate));
       player.advance(micros, isLate);
@@ -33,13 +74,22 @@ export class Pacing {
       if (time + micros < next) this.#spareMs = leftMs;
       if (player.time < next || (micros === 0 && player.position === position)) return true;
     }
+    if (this.#endsReplay(player)) return false;
     if (player.nextAt === undefined) player.toEnd();
+    return true;
+  }
+
+  #endsReplay(player: Playback): boolean {
+    const end = this.#replayEnd;
+    if (end === undefined || player.position < end.position) return false;
+    this.#replayEnd = undefined;
+    player.seekMoment(end.position, end.time);
     return true;
   }
 }
 
 /** Whether no message is in flight, and playback would shorten the time until the next event. */
-export function isAtLongWait(player: Playback): boolean {
+function isAtLongWait(player: Playback): boolean {
   const { recording, position, nextAt = 0 } = player;
   return nextAt - recording.timeOf(position) > WAIT_MS * 1000 && latenciesOf(player).length === 0;
 }

@@ -73,6 +73,11 @@ export abstract class Playback {
     return this.recording.describer.timeline === 'steps';
   }
 
+  /** Paced playback pauses before a long wait that exceeds this time; see `pacing.ts`. */
+  get unattendedMicros(): Micros {
+    return Infinity;
+  }
+
   get isAtEnd(): boolean {
     return this.#position === this.recording.length && this.#time >= this.endTime;
   }

@@ -30,6 +30,7 @@ import {
   testOf,
 } from './scenarios.js';
 import type { ControlledRun } from './system-controls.js';
+import type { Question } from './user-choices.js';
 
 /** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
@@ -49,8 +50,13 @@ export function initialSetup(): Setup {
 
 export const NEVER_LOST = "This message arrives exactly once. To drop it, add 'lossy: true'.";
 
+const AFTER_VIOLATION =
+  'The run has stopped at a violation. Step back to before it, or start a new run.';
+
 /** A run stops at this many events, to bound the browser's memory use. */
 const EVENTS_MAX = 600_000;
+/** A longer wait is a deadline for a person, and not the timeout of a protocol. */
+const PROTOCOL_WAIT_MICROS = 60_000_000;
 /** The number of simulator steps between two calls of `isLate`. */
 const SLICE_EVENTS = 200;
 /** How much simulated time a jump or a step may run in search of its next mark or event. */
@@ -63,6 +69,7 @@ export class Player extends Playback {
   #session: SimulationSession;
   /** The position at which each action was applied. */
   #actionPositions: number[] = [];
+  #question: Question | undefined;
 
   /**
    * If `driven` is given, replays its actions and seeks to its end. Throws the same errors as the
@@ -91,17 +98,43 @@ export class Player extends Playback {
   }
 
   override get nextAt(): Micros | undefined {
-    return super.nextAt ?? (this.isOver ? undefined : this.#session.nextAt());
+    return super.nextAt ?? (this.isOver ? undefined : this.#nextStepAt());
   }
 
   override get isOver(): boolean {
+    return this.hasStopped || this.#hasFinished;
+  }
+
+  /** Like `isOver`, but false for a user's system that an action can continue. */
+  get hasStopped(): boolean {
     return this.#session.phase === 'over' || this.recording.length >= EVENTS_MAX;
+  }
+
+  /** The call of `choose` for which the run waits at its end. */
+  get question(): Question | undefined {
+    return this.#question;
+  }
+
+  /** While the user plays the application, no long wait passes by itself. */
+  override get unattendedMicros(): Micros {
+    if (this.#controls.hasSentEvent?.()) return 0;
+    // With random faults, the search plays the application.
+    if (this.setup.scenario !== SYSTEM.calm) return Infinity;
+    return loadedSystem()?.definition.requests === undefined ? PROTOCOL_WAIT_MICROS : 0;
+  }
+
+  get #controls(): ControlledRun {
+    return this.#session.run;
+  }
+
+  get #hasFinished(): boolean {
+    return this.#controls.hasFinished?.() === true && this.#session.actions.length === 0;
   }
 
   /** Explains why the run cannot continue. Undefined if it can. */
   get endReason(): string | undefined {
     if (!this.isOver) return undefined;
-    if (this.#session.phase === 'over') {
+    if (this.#session.phase === 'over' || this.#hasFinished) {
       const hasPassed = this.test !== undefined && this.#session.violations.length === 0;
       return hasPassed ? 'The test passed.' : 'The run is over: its scenario has finished.';
     }
@@ -161,11 +194,13 @@ export class Player extends Playback {
   /** Jumps to the next mark of this kind, running the simulation further if necessary. */
   override jumpForward(kind: MarkKind): Mark | undefined {
     // A run of the search ends after a number of steps, however long its timeouts are.
-    const limit =
-      this.setup.scenario === SYSTEM.search ? Infinity : this.#session.now + JUMP_MICROS;
+    const endsByItself = () =>
+      this.setup.scenario === SYSTEM.search && !this.#controls.hasFinished?.();
+    const limit = this.#session.now + JUMP_MICROS;
     const { marks } = this.recording;
     let searched = this.position;
-    while (marks.after(searched, kind) === undefined && this.#session.now < limit) {
+    while (marks.after(searched, kind) === undefined) {
+      if (this.#session.now >= limit && !endsByItself()) break;
       searched = this.recording.length;
       if (!this.extend()) break;
     }
@@ -178,7 +213,11 @@ export class Player extends Playback {
     const dropped = action.type === 'dropMessage' && flights.find(action.message, this.position);
     if (dropped && flights.isReliable(dropped)) throw new RangeError(NEVER_LOST);
     if (!this.isAtEnd) this.fork();
+    if (this.isPaced && this.hasStopped) {
+      throw new RangeError(this.#session.violations.length > 0 ? AFTER_VIOLATION : this.endReason);
+    }
     this.#act(action);
+    this.#question = undefined;
     this.toEnd();
   }
 
@@ -189,19 +228,9 @@ export class Player extends Playback {
     const actions = this.#session.actions.filter((_, at) => {
       return (this.#actionPositions[at] as number) < position;
     });
-    const positions = this.#actionPositions.slice(0, actions.length);
-    recording.isMuted = true;
-    this.#session = this.#open();
-    for (const placed of actions) {
-      this.#session.goTo(placed.step, placed.at);
-      this.#session.act(placed.action);
-    }
-    this.#session.goTo(step, this.#session.now);
     // The events of a discarded action count toward the simulator step before that action.
     const discardedFrom = this.#actionPositions[actions.length] ?? recording.length;
-    recording.truncate(Math.min(recording.endOfStep(step), discardedFrom));
-    this.#actionPositions = positions;
-    recording.isMuted = false;
+    this.#rewind(actions, step, Math.min(recording.endOfStep(step), discardedFrom));
     // Run the simulator steps up to the time shown. They record no trace events.
     if (time > this.#session.now) this.#session.runUntil(time - 1);
     if (time > this.#session.now) this.#session.goTo(this.#session.steps, time);
@@ -211,7 +240,23 @@ export class Player extends Playback {
 
   /** Runs the simulation a little further, for a step or a jump. Returns false if it cannot. */
   protected extend(): boolean {
-    return !this.isOver && this.#step();
+    return !this.isOver && this.#stepOrAsk();
+  }
+
+  /** Repeats the simulation with these actions up to `step`, and keeps `length` recorded events. */
+  #rewind(actions: DrivenRun['actions'], step: number, length: number): void {
+    const { recording } = this;
+    recording.isMuted = true;
+    this.#session = this.#open();
+    for (const placed of actions) {
+      this.#session.goTo(placed.step, placed.at);
+      this.#session.act(placed.action);
+    }
+    this.#session.goTo(step, this.#session.now);
+    recording.truncate(length);
+    this.#actionPositions.length = actions.length;
+    this.#question = undefined;
+    recording.isMuted = false;
   }
 
   #open(): SimulationSession {
@@ -235,7 +280,7 @@ export class Player extends Playback {
   #goTo(step: number, at: Micros): void {
     while (this.#session.steps < step && this.#step());
     // The release that made a link may have needed fewer steps to reach the same time.
-    while (!this.isOver && (this.#session.nextAt() ?? at) < at && this.#step());
+    while (!this.hasStopped && (this.#session.nextAt() ?? at) < at && this.#step());
     this.#session.goTo(step, at);
   }
 
@@ -246,9 +291,30 @@ export class Player extends Playback {
     this.#recordUntraced();
   }
 
+  /** Undefined if the simulation has nothing to do, or waits for the user's answer. */
+  #nextStepAt(): Micros | undefined {
+    const at = this.#session.nextAt();
+    return at === Infinity || this.#question !== undefined ? undefined : at;
+  }
+
+  /** Takes a step. If a stub needs the user's choice in that step, stops just before it instead. */
+  #stepOrAsk(): boolean {
+    const { steps, actions } = this.#session;
+    const { length } = this.recording;
+    const goesOn = this.#step();
+    const question = this.#session.steps > steps ? this.#controls.unanswered?.() : undefined;
+    if (question === undefined) return goesOn;
+    const { now } = this.#session;
+    this.#rewind(actions, steps, length);
+    this.#session.goTo(steps, now);
+    this.#question = question;
+    this.toEnd();
+    return false;
+  }
+
   #step(): boolean {
     // A step without an event would end the run, but a restart can still wake an idle system.
-    if (this.isPaced && this.#session.nextAt() === undefined) return false;
+    if (this.isPaced && this.#nextStepAt() === undefined) return false;
     const goesOn = this.#session.step();
     this.#recordUntraced();
     return goesOn;
@@ -257,10 +323,13 @@ export class Player extends Playback {
   /** Records the state that changes without a trace event: link faults, checks, data and shards. */
   #recordUntraced(session = this.#session): void {
     const { checks, isMuted } = this.recording;
-    const states = isMuted ? undefined : (session.run as ControlledRun).checkStates?.();
+    const controls: ControlledRun | undefined = isMuted ? undefined : session.run;
+    const states = controls?.checkStates?.();
     if (states && JSON.stringify(states) !== JSON.stringify(checks.last)) {
       checks.set(this.recording.length, states);
     }
+    const letters = controls?.deadLetters?.();
+    if (letters?.size) this.recording.deadLetters.set(this.recording.length, new Map(letters));
     this.recording.recordLinks();
     this.recording.noteData(session.run.data?.());
     this.recording.notePicture((session.run as PicturedRun).picture?.());
@@ -271,13 +340,13 @@ export class Player extends Playback {
   #runUntil(until: Micros, isLate?: () => boolean, shouldStop?: () => boolean): void {
     const session = this.#session;
     if (shouldStop?.()) return;
-    for (let left = SLICE_EVENTS; !this.isOver; left--) {
+    for (let left = SLICE_EVENTS; !this.isOver && this.#question === undefined; left--) {
       const next = session.nextAt();
       if (next === undefined || next > until) {
         session.runUntil(until);
         return;
       }
-      this.#step();
+      this.#stepOrAsk();
       this.show(this.recording.length, this.time);
       if (shouldStop?.()) return;
       if (left > 0) continue;

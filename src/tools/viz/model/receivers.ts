@@ -2,7 +2,7 @@
 import type { StateModel } from '../../../runtime/chart-model/model.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import type { OverviewArrow, OverviewTransition } from '../../charts/overview.js';
-import { hasFinished, isSendable, statesOfChart } from './chart-events.js';
+import { hasFinished, isSendable, matchesEvent, statesOfChart } from './chart-events.js';
 import type { Moment } from './reach.js';
 import { NO_MEMBER, type SystemReader } from './system-reader.js';
 
@@ -10,36 +10,47 @@ export interface Receiver {
   readonly actor: string;
   /** The states whose transitions an event can take, including the root. */
   readonly listening: readonly string[];
+  /** The event types that `requests` has for the actor. Undefined if the module has none at all. */
+  readonly listed?: readonly string[] | undefined;
 }
 
 /** `key` is the selected member of a family. Without it, the receiver stands for all members. */
 export function receiverOf(
-  { recording, position }: Moment,
+  moment: Moment,
   reader: SystemReader,
   actor: string,
   key: string | undefined,
 ): Receiver {
+  const examples = reader.examples();
+  const listed = examples.filter((it) => it.actor === actor).map(({ event }) => event);
+  const listening = listeningStates(moment, reader, actor, key);
+  return { actor, listening, ...(examples.length > 0 && { listed }) };
+}
+
+function listeningStates(
+  { recording, position }: Moment,
+  reader: SystemReader,
+  actor: string,
+  key: string | undefined,
+): string[] {
   const { value, members } = recording.stateOf(actor, position);
   const chart = recording.chartOf(actor);
   const [root] = statesOfChart(chart);
-  const inState = (state: unknown): Receiver => {
-    return { actor, listening: hasFinished(chart, state) ? [] : ['', ...activePaths(state)] };
-  };
-  if (root === undefined || value === null) return { actor, listening: [] };
+  const inState = (state: unknown) =>
+    hasFinished(chart, state) ? [] : ['', ...activePaths(state)];
+  if (root === undefined || value === null) return [];
   if (members === undefined) return inState(value);
   const member = key === undefined ? undefined : reader.read(actor, key);
   // The first event creates a member, which then handles that event in its initial states.
-  if (member === NO_MEMBER || members.total === 0) return { actor, listening: initialPaths(root) };
-  if (member === undefined) {
-    return { actor, listening: Object.keys(members.states).filter((it) => members.states[it]) };
-  }
+  if (member === NO_MEMBER || members.total === 0) return initialPaths(root);
+  if (member === undefined) return Object.keys(members.states).filter((it) => members.states[it]);
   const isDown = typeof member === 'string' || member.exception !== undefined;
-  return isDown ? { actor, listening: [] } : inState(member.value);
+  return isDown ? [] : inState(member.value);
 }
 
 /** Returns the event types that a label of the chart offers. An event in a state has no arrows. */
 export function sendableTypes(
-  { listening }: Receiver,
+  { listening, listed }: Receiver,
   label: {
     readonly arrows: readonly OverviewArrow[];
     readonly transitions: readonly OverviewTransition[];
@@ -49,7 +60,8 @@ export function sendableTypes(
   const starts = label.arrows.map(({ from, inheritedFrom }) => inheritedFrom ?? from);
   if (starts.length > 0 && !starts.some((it) => listening.includes(it))) return [];
   const own = label.transitions.filter((it) => listening.includes(it.source));
-  return [...new Set(own.map(({ event }) => event).filter(isSendable))];
+  const types = [...new Set(own.map(({ event }) => event).filter(isSendable))];
+  return types.filter((type) => listed?.some((it) => matchesEvent(type, it)) ?? true);
 }
 
 /**
@@ -78,7 +90,7 @@ export function keyThatHandles(
   return typeof page === 'string' ? null : (page.keys[0] ?? null);
 }
 
-function initialPaths({ path, type, initial, states }: StateModel): string[] {
+export function initialPaths({ path, type, initial, states }: StateModel): string[] {
   const children = states.filter(({ key }) => type === 'parallel' || key === initial);
   return [path, ...children.flatMap(initialPaths)];
 }

@@ -71,6 +71,8 @@ export class Recording implements Recorder {
   readonly timers = new Timers();
   /** The checks of a user's system. Only the playground runs them. */
   readonly checks = new Track<readonly CheckState[]>();
+  /** The number of dead letters of each actor and family. Only the playground records them. */
+  readonly deadLetters = new Track<ReadonlyMap<Address, number>>();
   /** The steps of a user's actors whose events took no transition. */
   readonly ignored = new WeakSet<TraceEvent>();
   /** False for a trace that does not say which transitions a step took. */
@@ -345,7 +347,7 @@ export class Recording implements Recorder {
   get #histories(): readonly Pick<Track<unknown>, 'drop' | 'truncate'>[] {
     const { flights, marks, moves, members, timers } = this;
     const untraced = [this.#links, this.#shards, this.#data, this.#pictures, this.checks];
-    const tracks = [members, timers, ...this.#tracks.values()];
+    const tracks = [members, timers, this.deadLetters, ...this.#tracks.values()];
     return [flights, marks, moves, this.stepScale, ...untraced, ...tracks];
   }
 
@@ -401,12 +403,18 @@ export class Recording implements Recorder {
           status: 'up',
           incarnation: event.incarnation,
           remains: this.#tracks.get(actor)?.last?.remains,
+          ...(this.stateOf(actor, position).wasKilled && {
+            wasKilled: false,
+            exception: undefined,
+          }),
         });
         break;
       case 'exit':
         this.#exited(actor, event.reason === 'stopped', position);
         if (this.#sim === undefined) this.flights.receiverDied(actor, event.at, position);
         if (event.reason === 'failed') this.#threw(actor, position, event.error);
+        else if (this.stateOf(actor, position).exception)
+          this.#set(actor, position, { wasKilled: true });
         break;
       case 'server':
         this.#serverChanged(event, position);

@@ -32,9 +32,11 @@ export function repeatableRun({ session, recording }: Player): RepeatableRun {
 /** Stops early at a violation. Returns the number of actions that the new run has refused. */
 export function rerun(player: Player, { actions, end, messages }: RepeatableRun): number {
   let refused = 0;
-  for (const placed of actions) {
-    runTo(player, placed);
-    if (player.isOver) return refused;
+  // An edit can move a stub in time, so each answer waits for its question.
+  const answers = actions.map(({ action }) => action).filter(isAnswer);
+  for (const placed of actions.filter(({ action }) => !isAnswer(action))) {
+    runAndAnswer(player, placed, () => answers.shift() ?? FIRST_OPTION);
+    if (player.hasStopped) return refused;
     try {
       player.act(renumbered(player, placed.action, messages));
     } catch (error) {
@@ -42,8 +44,27 @@ export function rerun(player: Player, { actions, end, messages }: RepeatableRun)
       refused++;
     }
   }
-  runTo(player, end);
+  runAndAnswer(player, end, () => answers.shift());
   return refused;
+}
+
+const FIRST_OPTION: SimAction = { type: 'ask', request: { type: 'choose', option: 0 } };
+
+function isAnswer(action: SimAction): boolean {
+  return action.type === 'ask' && action.request.type === 'choose';
+}
+
+/** Stops at a question if `nextAnswer` returns none. */
+function runAndAnswer(
+  player: Player,
+  place: DrivenRun['end'],
+  nextAnswer: () => SimAction | undefined,
+): void {
+  for (runTo(player, place); player.question !== undefined; runTo(player, place)) {
+    const answer = nextAnswer();
+    if (answer === undefined) return;
+    player.act(answer);
+  }
 }
 
 /** Aims an action at the same message in the new run. Throws if that is not in flight. */
@@ -91,6 +112,7 @@ function runTo(player: Player, { step, at }: DrivenRun['end']): void {
     return next > at || (next === at && session.steps >= step);
   };
   player.advance(at + 1 - player.time, undefined, isThere);
-  if (!player.isOver) session.goTo(session.steps, at);
+  // A question replaces the session.
+  if (!player.hasStopped && player.question === undefined) session.goTo(session.steps, at);
   player.toEnd();
 }

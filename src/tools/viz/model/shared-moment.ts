@@ -23,6 +23,8 @@ export interface SharedMoment {
   readonly chosen: Chosen;
   /** The name of the open tab, such as `state`. */
   readonly tab: string;
+  /** The address of each family's selected member. */
+  readonly members?: readonly string[];
 }
 
 export interface SharedStory {
@@ -38,6 +40,7 @@ export function addMoment(parts: URLSearchParams, moment: SharedMoment): void {
   parts.set('micros', String(time));
   if (chosen.type !== 'none') parts.set('chosen', chosenText(chosen));
   parts.set('tab', tab);
+  for (const member of moment.members ?? []) parts.append('member', member);
 }
 
 /** Returns undefined if the link names no moment. Malformed parameters are ignored. */
@@ -47,7 +50,9 @@ export function momentFrom(hash: string): SharedMoment | undefined {
   const time = wholeIn(parts.get('micros'));
   if (position === undefined || time === undefined) return undefined;
   const tab = /^\w{1,20}$/.exec(parts.get('tab') ?? '')?.[0] ?? '';
-  return { position, time, chosen: chosenFrom(parts.get('chosen') ?? ''), tab };
+  const chosen = chosenFrom(parts.get('chosen') ?? '');
+  const members = parts.getAll('member');
+  return { position, time, chosen, tab, ...(members.length > 0 && { members }) };
 }
 
 export function storyFrom(hash: string): SharedStory | undefined {

@@ -16,6 +16,7 @@ import { simulatedNames } from '../../system-sim/families.js';
 import { isIdle } from '../../system-sim/recovery.js';
 import type { SystemScenarioRun } from '../../system-sim/scenario.js';
 import { eventOf } from '../live/system-requests.js';
+import { type Question, UserChoices } from './user-choices.js';
 
 export interface CheckState {
   /** For example `invariant`, or `sometimes retries`. */
@@ -28,17 +29,43 @@ export interface CheckState {
 
 export interface ControlledRun extends ScenarioRun {
   checkStates?(): CheckState[];
+  /** The number of dead letters of each actor and family that has any. */
+  deadLetters?(): ReadonlyMap<string, number>;
+  /** The question of the latest step, if the seed had to answer it for the user. */
+  unanswered?(): Question | undefined;
+  hasSentEvent?(): boolean;
+  /** Whether the search would have ended the run by now. */
+  hasFinished?(): boolean;
 }
 
-/** `scenario` must come from `system-sim/scenario.ts`. */
+/**
+ * `scenario` must come from `system-sim/scenario.ts`. Its run stays open after it has reached its
+ * goal, so that the user can still send events.
+ */
 export function withControls(scenario: Scenario, system: SystemDefinition): Scenario {
   return {
     ...scenario,
     start: (world): ControlledRun => {
-      const requests = new SimulatedRequests(world.sim, system);
+      const choices = new UserChoices(world.sim);
+      const requests = new SimulatedRequests(world.sim, system, choices);
       const run = scenario.start(world) as SystemScenarioRun;
-      const checkStates = () => checkStatesOf(world.sim, system, run);
-      return { ...run, ask: (request) => requests.perform(request), checkStates };
+      run.simulated.stubs.chooser = (...call) =>
+        requests.hasSentEvent ? choices.pick(...call) : undefined;
+      let hasFinished = false;
+      return {
+        ...run,
+        livenessMicros: Infinity,
+        isDone: () => {
+          hasFinished ||= run.isDone();
+          return false;
+        },
+        hasFinished: () => hasFinished,
+        hasSentEvent: () => requests.hasSentEvent,
+        ask: (request) => requests.perform(request),
+        checkStates: () => checkStatesOf(world.sim, system, run),
+        deadLetters: () => run.simulated.queues.deadLetters,
+        unanswered: () => choices.unanswered,
+      };
     },
   };
 }
@@ -77,20 +104,27 @@ function checkStatesOf(
 class SimulatedRequests {
   readonly #sim: Simulation;
   readonly #system: SystemDefinition;
+  readonly #choices: UserChoices;
   /** The messages by their numbers. The playground's limit on events bounds them. */
   readonly #sent: Envelope[] = [];
   /** The first event creates it, so that a run without one is the same as in the search. */
   #application: Endpoint | undefined;
 
-  constructor(sim: Simulation, system: SystemDefinition) {
+  constructor(sim: Simulation, system: SystemDefinition, choices: UserChoices) {
     this.#sim = sim;
+    this.#choices = choices;
     this.#system = system;
     sim.watchSends((envelope) => this.#sent.push(envelope));
+  }
+
+  get hasSentEvent(): boolean {
+    return this.#application !== undefined;
   }
 
   perform(request: ScenarioRequest): void {
     if (request.type === 'send' || request.type === 'request') this.#send(request);
     else if (request.type === 'timeout') this.#fireTimer(String(request['actor']));
+    else if (request.type === 'choose') this.#choices.answer(Number(request['option']));
     else if (request.type === 'duplicate') this.#duplicate(Number(request['message']));
     else throw new RangeError(`a simulated system does not support '${request.type}'`);
   }

@@ -7,11 +7,13 @@ import { activePaths } from '../../../runtime/chart-model/paths.js';
 import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import { requestsOf } from '../../../services/system/requests.js';
 import {
+  type Backlog,
   type Example,
   examplesOf,
   type InstanceState,
   KEYS_PER_PAGE,
   type KeyPage,
+  type LetterSummary,
   type MemberQuery,
   type SystemRequest,
 } from '../live/system-requests.js';
@@ -20,6 +22,7 @@ import { type LiveConnection, LivePlayer } from './live-player.js';
 import type { Playback } from './playback.js';
 import { loadedSystem } from './scenarios.js';
 import { contextData } from './system-text.js';
+import { waitingAt } from './waiting-messages.js';
 
 export const NO_MEMBER = 'no member has this key';
 
@@ -30,6 +33,9 @@ export interface SystemReader {
   list(query: MemberQuery): KeyPage | string;
   /** The system's `requests`. */
   examples(): readonly Example[];
+  backlogOf(actor: string): Backlog;
+  /** The dead letters that the user can retry. Only a running system has any. */
+  lettersOf(actor: string): readonly LetterSummary[];
 }
 
 /** A trace of threads has no members, so only `conclave run` can answer for them. */
@@ -77,10 +83,32 @@ class RecordingReader implements SystemReader {
     this.#examples ??= examplesOf(requestsOf(loadedSystem()?.definition ?? {}));
     return this.#examples;
   }
+
+  backlogOf(actor: string): Backlog {
+    const { recording, position } = this.#player;
+    let held = waitingAt(this.#player).filter(({ to }) => to === actor).length;
+    // The mailbox of a paused actor also keeps the messages of lossy links and of the user.
+    for (let at = position; recording.stateOf(actor, at).status === 'paused'; at--) {
+      const event = recording.events[at - 1];
+      if (event?.type === 'deliver' && event.to === actor && !recording.flights.isReliable(event))
+        held++;
+    }
+    return { held, deadLetters: recording.deadLetters.at(position)?.get(actor) ?? 0 };
+  }
+
+  lettersOf(): readonly LetterSummary[] {
+    return [];
+  }
 }
 
 /** How long an answer of a running system is used. A list visits every member of its family. */
-const FRESH_MS = { member: 400, members: 1_500, requests: Infinity } as const;
+const FRESH_MS = {
+  member: 400,
+  members: 1_500,
+  backlogs: 400,
+  letters: 1_000,
+  requests: Infinity,
+} as const;
 /** Beyond this many, all answers are dropped. Each typed letter of a key adds one. */
 const ANSWERS_MAX = 200;
 
@@ -122,6 +150,25 @@ class LiveReader implements SystemReader {
 
   examples(): readonly Example[] {
     const { value } = this.#ask({ type: 'requests' });
+    return Array.isArray(value) ? value : [];
+  }
+
+  /** A message that no fault holds back is about to be handled, so it does not count. */
+  backlogOf(actor: string): Backlog {
+    const { recording, position, isAtEnd } = this.#player;
+    const answer = isAtEnd ? this.#ask({ type: 'backlogs' }).value : {};
+    const { held = 0, deadLetters = 0 }: Partial<Backlog> = Object(answer)[actor] ?? {};
+    const { status, members } = recording.stateOf(actor, position);
+    const isBlocked =
+      status !== 'up' ||
+      Boolean(members?.failed) ||
+      waitingAt(this.#player).some(({ to }) => to === actor);
+    return { held: isBlocked ? held : 0, deadLetters };
+  }
+
+  lettersOf(actor: string): readonly LetterSummary[] {
+    if (this.backlogOf(actor).deadLetters === 0) return [];
+    const { value } = this.#ask({ type: 'letters', actor });
     return Array.isArray(value) ? value : [];
   }
 

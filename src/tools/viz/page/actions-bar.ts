@@ -404,7 +404,4 @@ export function timeOut(app: App, actor: string): void {
   const refusal = app.player.refusalOf('jump');
   if (refusal !== undefined) app.notify(refusal);
   else app.act(presentationOf(app).timeoutOf(actor));
-  // A paced run shows the timer's step at once, even during a pause.
-  if (app.simulated?.isPaced) app.simulated.advance(0);
-  if (app.stopsAtWaits) app.playUntilWait();
 }

@@ -5,7 +5,8 @@ import type { ActorState } from '../model/actor-state.js';
 import { chartColourOf } from '../model/chart-source.js';
 import { LeafNames } from '../model/leaf-names.js';
 import type { Recording } from '../model/recording.js';
-import { abbreviateAmong, statusText } from '../model/system-text.js';
+import { abbreviateAmong, numberText, statusText } from '../model/system-text.js';
+import { countText } from '../model/words.js';
 import type { App } from './app.js';
 import { cardWidthMax } from './card-layout.js';
 import type { Place } from './cluster-layout.js';
@@ -42,6 +43,7 @@ export class ActorCard {
   /** One or two lines for the state. */
   readonly #lines: readonly SVGElement[];
   readonly #title = s('title');
+  readonly #backlog: SVGElement;
   #status = '';
 
   constructor(app: App, actor: string, digit: number, { x, y, card }: Place) {
@@ -57,6 +59,7 @@ export class ActorCard {
       const corner = { x: -width / 2, y: -height / 2, rx: 9 + margin };
       return s('rect', { class: name, width, height, ...corner });
     };
+    this.#backlog = s('text', { y: 1 - size.height / 2, class: 'backlog' });
     const corner = `translate(${size.width / 2 - 3} ${3 - size.height / 2})`;
     this.element = s(
       'g',
@@ -71,6 +74,7 @@ export class ActorCard {
       frame('disk', 0),
       s('text', { y: top - 3, class: 'name' }, this.#fit(actor, 12, app.player.recording.actors)),
       ...this.#lines,
+      this.#backlog,
       s(
         'g',
         { class: 'alarm', transform: corner },
@@ -80,7 +84,7 @@ export class ActorCard {
     );
   }
 
-  draw({ selection, player, broken }: App, state: ActorState): void {
+  draw({ selection, player, broken, reader }: App, state: ActorState): void {
     const actor = this.#actor;
     const isSelected = selection.type === 'actor' && selection.actor === actor;
     const marks = [
@@ -92,6 +96,12 @@ export class ActorCard {
     set(this.element, 'aria-pressed', String(isSelected));
     set(this.element, 'style', `--c: ${termColour(chartColourOf(player.recording, actor))}`);
     setText(this.#title, `${actor}: ${statusText(state)}\n${state.exception ?? ''}`.trim());
+    const { held = 0, deadLetters = 0 } = reader?.backlogOf(actor) ?? {};
+    const backlog = [
+      held > 0 && `${numberText(held)} held`,
+      deadLetters > 0 && countText(deadLetters, 'dead letter'),
+    ];
+    setText(this.#backlog, backlog.filter(Boolean).join(' · '));
     if (this.#status === '') this.drawState(state);
   }
 

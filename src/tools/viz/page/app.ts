@@ -82,7 +82,7 @@ export class App {
   isPlaying = false;
   speed = SPEEDS.usual;
   readonly #views: View[] = [];
-  readonly #pacing = new Pacing();
+  #pacing = new Pacing();
   #isDirty = true;
   #isThrottledDirty = true;
   #lastFrameMs = 0;
@@ -159,7 +159,7 @@ export class App {
     this.liveChoice = FIRST_CHOICE;
     this.verdict = undefined;
     this.isPlaying = false;
-    this.#pacing.stopsAtWaits = false;
+    this.#pacing = new Pacing();
     for (const view of this.#views) view.reset?.(this);
     this.changed();
   }
@@ -208,26 +208,30 @@ export class App {
     this.select({ type: 'none' });
   }
 
+  /** Does the same as the Play button, which passes the wait at which a user's system has paused. */
+  togglePlay(): void {
+    if (!this.isPlaying) this.#pacing.passWait(this.player);
+    this.play(!this.isPlaying);
+  }
+
   play(isPlaying: boolean): void {
     const { story } = this;
     const part = story?.at;
     if (isPlaying) this.attempt(() => story?.play());
     if (story !== undefined && story.at !== part) this.setSpeed(story.speed);
     this.isPlaying = isPlaying;
-    this.#pacing.stopsAtWaits = false;
     this.#lastFrameMs = 0;
     this.changed();
   }
 
-  /** Plays the messages that follow an event by hand, and pauses before the first long wait. */
-  playUntilWait(): void {
+  replay(): void {
+    this.#pacing.replay(this.player);
     this.play(true);
-    this.#pacing.stopsAtWaits = true;
   }
 
-  /** True from an event by hand until the user plays, pauses or seeks. */
-  get stopsAtWaits(): boolean {
-    return this.#pacing.stopsAtWaits;
+  /** True if a user's system has paused before a long wait. */
+  get isAtWait(): boolean {
+    return !this.isPlaying && this.player.isPaced && this.#pacing.stopsAtWait(this.player);
   }
 
   /** Pauses playback at the given time. */
@@ -253,7 +257,10 @@ export class App {
     this.changed();
   }
 
-  /** Applies an action at the moment shown, or tells the user why it is unavailable. */
+  /**
+   * Applies an action at the moment shown, or tells the user why it is unavailable. A simulation of
+   * a user's system then plays on until it waits.
+   */
   act(action: SimAction): void {
     const refusal = this.player.refusalOf(
       action.type,
@@ -274,6 +281,9 @@ export class App {
       }
       this.player.act(action);
       this.changed();
+      if (!simulated?.isPaced) return;
+      this.#pacing.followAction();
+      this.play(true);
     });
   }
 
@@ -299,7 +309,8 @@ export class App {
     const end = this.story?.isScripted
       ? 'This part ends here. Press Next.'
       : 'There are no more events.';
-    if (!hasMoved) this.notify(direction > 0 ? end : 'This is the start of the run.');
+    const isAsked = direction > 0 && this.simulated?.question !== undefined;
+    if (!hasMoved && !isAsked) this.notify(direction > 0 ? end : 'This is the start of the run.');
     this.changed();
   }
 

@@ -4,6 +4,7 @@ import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js
 import type { ChartSource } from '../model/chart-events.js';
 import { statesOfChart } from '../model/chart-events.js';
 import { countLabel } from '../model/chart-scene.js';
+import { initialPaths } from '../model/receivers.js';
 import type { Recording } from '../model/recording.js';
 import { badgeAreaFor, layoutOptionsOf } from './badge-layout.js';
 import type { Chart } from './chart-drawings.js';
@@ -39,6 +40,8 @@ export function machineChartOf(source: ChartSource, recording: Recording, frame:
     }),
     badges,
     foldEvents,
+    // The user begins with an event of these states.
+    keepEvents: initialPaths(model.root),
   });
   return { model, layoutOptions, isLarge: isLargeChart(source) };
 }

@@ -1,7 +1,8 @@
 /** Shows the problems of a user's system: the state of each check, a stuck run, an exception. */
 import type { CheckState } from '../model/system-controls.js';
 import type { App, View } from './app.js';
-import { h, setText } from './dom.js';
+import { button, h, setText } from './dom.js';
+import { askSystem } from './system-actions.js';
 
 const WORDS: Readonly<Record<CheckState['status'], string>> = {
   holds: 'holds',
@@ -52,12 +53,46 @@ export function exceptionView(cluster: HTMLElement): View {
   const attributes = { id: 'exception', class: 'broken', tabindex: 0, hidden: true };
   const banner = cluster.appendChild(h('section', attributes, h('b', {}, 'Last exception'), text));
   return {
-    draw({ player: { recording, position }, selection, broken }: App): void {
-      const state = selection.type === 'actor' && recording.stateOf(selection.actor, position);
+    draw({ player: { recording, position }, selection, broken, reader }: App): void {
+      const actor = selection.type === 'actor' ? selection.actor : '';
+      const state = recording.stateOf(actor, position);
+      // The list of dead letters has their exceptions, and the pane has no space for both.
+      const isListed =
+        state.status === 'up' &&
+        !state.members?.failed &&
+        actor !== '' &&
+        reader?.lettersOf(actor).length;
       // In a simulation, an exception is a violation, which has its own banner.
-      const exception = state && broken === undefined ? (state.exception ?? '') : '';
+      const exception = broken === undefined && !isListed ? (state.exception ?? '') : '';
       banner.hidden = exception === '';
       setText(text, exception);
+    },
+  };
+}
+
+/** Lists the dead letters of the selected actor under `conclave run`, each with a retry button. */
+export function lettersView(cluster: HTMLElement): View {
+  const list = h('ul', {
+    id: 'letters',
+    class: 'letters',
+    'aria-label': 'Dead letters',
+    hidden: true,
+  });
+  cluster.append(list);
+  let drawn = '';
+  return {
+    drawThrottled(app: App): void {
+      const { selection, reader } = app;
+      const letters = (selection.type === 'actor' && reader?.lettersOf(selection.actor)) || [];
+      const key = JSON.stringify(letters);
+      if (key === drawn) return;
+      drawn = key;
+      list.hidden = letters.length === 0;
+      const rows = letters.map(({ id, text }) => {
+        const retry = button('retry', () => app.act(askSystem({ type: 'retry', letter: id })));
+        return h('li', {}, retry, h('span', { title: text }, h('b', {}, 'Dead letter '), text));
+      });
+      list.replaceChildren(...rows);
     },
   };
 }

@@ -30,7 +30,7 @@ const onActor = (run: (app: App, actor: string) => void): Key => {
 };
 
 const KEYS: Readonly<Record<string, Key>> = {
-  ' ': (app) => app.play(!app.isPlaying),
+  ' ': (app) => app.togglePlay(),
   ArrowLeft: (app) => app.step(-1),
   ArrowRight: (app) => app.step(1),
   '[': (app) => app.setSpeed(app.speed / 2),

@@ -38,8 +38,6 @@ export function machineMarksOf(app: App, { actors = [] }: Scene): MachineMarks {
   const receivers = takesEvents(app)
     ? shown.map((it) => receiverOf(player, reader, it, memberKeys.get(it)))
     : [];
-  // A running system must have answered before the user clicks an arrow.
-  if (receivers.length > 0) reader.examples();
   const key = memberKeys.get(actor);
   const state = shown.length === 1 ? instanceOf(app, actor) : undefined;
   const timers = (state?.timers ?? []).map(

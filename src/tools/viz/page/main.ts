@@ -13,7 +13,7 @@ import { ActionsBar } from './actions-bar.js';
 import { Answers } from './answers.js';
 import { App } from './app.js';
 import { ChartView } from './chart-view.js';
-import { checksView, exceptionView } from './checks-view.js';
+import { checksView, exceptionView, lettersView } from './checks-view.js';
 import { ClusterView } from './cluster-view.js';
 import { CommandLine } from './command-line.js';
 import { DataTableView } from './data-view.js';
@@ -38,6 +38,7 @@ import { chartTabView, installOwnCode } from './own-code-page.js';
 import { enlargingView } from './panes.js';
 import { PictureView } from './picture-view.js';
 import { installPointerFocus } from './pointer-focus.js';
+import { promptView } from './prompt-view.js';
 import { resume, type SavedRun, savedRun, saveRunBeforeReload, wasEdited } from './resume.js';
 import { runEndView } from './run-end-view.js';
 import { SearchBar, searchRaft, serveSearch } from './search-bar.js';
@@ -125,6 +126,7 @@ function start(saved: SavedRun | undefined): App {
     nowView(byId('cluster')),
     checksView(byId('cluster')),
     exceptionView(byId('cluster')),
+    lettersView(byId('cluster')),
     new BrokenView(byId('cluster')),
     new ActionsBar(byId('cluster')),
     new CommandLine(app, byId('cluster')),
@@ -140,6 +142,7 @@ function start(saved: SavedRun | undefined): App {
     new DataTableView(app, byId('space-time')),
     new Transport(app, byId('transport')),
     runEndView(byId('transport'), () => setup.open(app)),
+    promptView(byId('transport')),
     new Answers(),
     new KeyValueView(app),
     chartTabView,
@@ -159,7 +162,6 @@ function start(saved: SavedRun | undefined): App {
   });
   openAddress(app, stories, saved);
   elections.followAddress();
-  saveRunBeforeReload(app);
   return app;
 }
 
@@ -199,6 +201,7 @@ async function openPage(): Promise<void> {
   else {
     const isWatched = own?.version !== undefined || document.getElementById('reloader') !== null;
     const app = start(isWatched ? savedRun() : undefined);
+    if (isWatched) saveRunBeforeReload(app);
     // The built-in Raft needs no search until the user edits it.
     const bar = isWatched && (own !== undefined || wasEdited()) ? new SearchBar(app) : undefined;
     if (bar !== undefined && own?.system === undefined) searchRaft(bar, own?.code);

@@ -1,5 +1,11 @@
 /** Creates a link to the current view, and restores the view from such a link. */
+import {
+  KEY_LENGTH_MAX,
+  memberAddress,
+  memberOf,
+} from '../../../services/system/messaging/addresses.js';
 import { outcomeOf } from '../model/election-curve.js';
+import { isOwnScenario } from '../model/scenarios.js';
 import { toHash } from '../model/share.js';
 import {
   addMoment,
@@ -15,12 +21,16 @@ import { byId } from './dom.js';
 /** A short election is slowed down, so that it plays for about this long. */
 const ELECTION_PLAY_MICROS = 15_000_000;
 
+const OWN_CODE_REACH =
+  'It works only in this playground. Others need your code and the file from Save trace, which ' +
+  'they load with Open trace in their own playground.';
+
 /** Puts the link in the address bar, and on the clipboard if the browser allows it. */
 export async function share(app: App): Promise<void> {
   const hash = hashOf(app);
   if (hash === undefined) return;
   history.replaceState(null, '', `#${hash}`);
-  const reach = reachText(location);
+  const reach = isOwnScenario(app.simulated?.setup.scenario) ? OWN_CODE_REACH : reachText(location);
   try {
     await navigator.clipboard.writeText(location.href);
     app.notify(`Link copied. ${reach}`);
@@ -51,6 +61,7 @@ export function momentOf(app: App): SharedMoment {
     time: app.player.time,
     chosen: chosenOf(app.selection),
     tab: tab?.id.replace(/^tab-/, '') ?? '',
+    members: [...app.memberKeys].map(([family, key]) => memberAddress(family, key)),
   };
 }
 
@@ -87,6 +98,9 @@ export function showMoment(app: App, hash: string): boolean {
 export function restoreMoment(app: App, moment: SharedMoment): void {
   app.isPlaying = false;
   app.player.seekMoment(moment.position, moment.time);
+  for (const { family, key } of (moment.members ?? []).flatMap((it) => memberOf(it) ?? [])) {
+    app.memberKeys.set(family, key.slice(0, KEY_LENGTH_MAX));
+  }
   app.select(selectionOf(app, moment));
   const tabs = byId('tabs').querySelectorAll<HTMLElement>('[role="tab"]:not([hidden])');
   [...tabs].find(({ id }) => id === `tab-${moment.tab}`)?.click();

@@ -1,7 +1,6 @@
 /** Shows the sentence below the cluster that says what is happening, or that a server is gone. */
 
 import { type ConnectionState, LivePlayer } from '../model/live-player.js';
-import { isAtLongWait } from '../model/pacing.js';
 import { loadText } from '../model/traffic.js';
 import { waitingAt } from '../model/waiting-messages.js';
 import type { App, View } from './app.js';
@@ -16,11 +15,6 @@ const OUTAGES: Readonly<Partial<Record<ConnectionState, string>>> = {
 };
 
 const IDLE = 'No actor has anything left to do. Click a marked arrow, or press Replay.';
-
-/** Returns the end of a sentence if playback has stopped at a wait, and otherwise nothing. */
-export function waitHint({ player, stopsAtWaits }: App): string {
-  return stopsAtWaits && isAtLongWait(player) ? '. Play skips to the next timer.' : '';
-}
 
 export function nowView(cluster: HTMLElement): View {
   const paragraph = h('p', { id: 'now' });
@@ -38,15 +32,15 @@ export function nowView(cluster: HTMLElement): View {
         app.simulated?.isPaced &&
         !player.isOver &&
         player.nextAt === undefined &&
+        app.simulated.session.actions.length === 0 &&
         waitingAt(player).length === 0;
       const { nowText } = presentationOf(app);
       const isStuck = player.recording.checks
         .at(player.position)
         ?.some((it) => it.status === 'stuck');
       const text = outage ?? nowText(player, workload, actorsShown(app));
-      // After an event by hand, the user wants to read its result.
-      if (app.stopsAtWaits) setText(paragraph, text + waitHint(app));
-      else setText(paragraph, isIdle && !isStuck ? IDLE : text);
+      // After an action by hand, the user wants to read its result.
+      setText(paragraph, isIdle && !isStuck ? IDLE : text);
     },
   };
 }

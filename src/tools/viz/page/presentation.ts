@@ -9,6 +9,7 @@ import type { SimAction } from '../../sim/index.js';
 import type { ChartSource } from '../model/chart-events.js';
 import { machineScene, type Subject, sceneOf } from '../model/chart-scene.js';
 import { type ActorDescriber, BUILT_IN, USER_SYSTEM } from '../model/describer.js';
+import { timeOutText } from '../model/next-timers.js';
 import { nowText, systemNowText } from '../model/now-text.js';
 import type { Playback } from '../model/playback.js';
 import type { Recording } from '../model/recording.js';
@@ -115,8 +116,9 @@ const SYSTEM: Presentation = {
   chartOf: machineChartOf,
   contextData,
   nowText: systemNowText,
-  explainActor: ({ recording, position }, actor) => {
-    return `${actor}: ${statusText(recording.stateOf(actor, position))}`;
+  explainActor: (player, actor) => {
+    const status = `${actor}: ${statusText(player.recording.stateOf(actor, player.position))}`;
+    return timeOutText(player, actor) ?? status;
   },
   timeoutOf: (actor) => askSystem({ type: 'timeout', actor }),
 };

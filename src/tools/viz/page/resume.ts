@@ -24,8 +24,11 @@ export interface SavedRun {
   /** True if a lab test or a run with random faults had ended. The reload shows its new outcome. */
   readonly isFinished: boolean;
   readonly isPlaying: boolean;
-  readonly stopsAtWaits: boolean;
   readonly speed: number;
+  /** False if the user has reloaded the page. */
+  readonly isAfterEdit: boolean;
+  /** The fragment of the page's address. */
+  readonly hash: string;
 }
 
 /**
@@ -35,25 +38,32 @@ export interface SavedRun {
 let cutShort: { readonly session: Player['session']; readonly saved: SavedRun } | undefined;
 
 export function saveRunBeforeReload(app: App): void {
-  window.addEventListener(BEFORE_RELOAD, () => {
-    sessionStorage.setItem(EDITED, 'true');
+  let isAfterEdit = false;
+  const save = (): void => {
     const { simulated: player, story, isPlaying, speed } = app;
     if (player === undefined) return;
     const { setup, session } = player;
-    const current: SavedRun = {
+    const current = {
       setup,
       driven: repeatableRun(player),
       story: story && { id: story.story.id, part: story.at, isUnmodified: story.isUnmodified },
       level: app.level?.id,
       moment: momentOf(app),
       isFinished: player.isOver && (player.test !== undefined || setup.isCalm !== true),
-      isPlaying,
-      stopsAtWaits: app.stopsAtWaits,
+      // The run must reach its question again.
+      isPlaying: isPlaying || (player.isAtEnd && player.question !== undefined),
       speed,
     };
     const saved = cutShort?.session === session ? cutShort.saved : current;
-    sessionStorage.setItem(KEY, JSON.stringify(saved));
+    sessionStorage.setItem(KEY, JSON.stringify({ ...saved, isAfterEdit, hash: location.hash }));
+  };
+  window.addEventListener(BEFORE_RELOAD, () => {
+    sessionStorage.setItem(EDITED, 'true');
+    isAfterEdit = true;
+    save();
   });
+  // The address does not have the events that the user has sent to a system.
+  if (loadedSystem() !== undefined) window.addEventListener('pagehide', save);
 }
 
 /** Only for a page that reloads. Any other copy may be in a frame that has no access to storage. */
@@ -62,7 +72,7 @@ export function savedRun(): SavedRun | undefined {
   const saved: SavedRun | undefined = text === null ? undefined : JSON.parse(text);
   // An edit can turn a Raft into a system, which cannot repeat the Raft's run.
   const isPossible = loadedSystem() === undefined || isSystemScenario(saved?.setup.scenario);
-  return isPossible ? saved : undefined;
+  return isPossible && saved?.hash === location.hash ? saved : undefined;
 }
 
 /** Whether a save has reloaded this tab. */
@@ -87,12 +97,12 @@ export function resume(app: App, saved: SavedRun): void {
   } else if (runsToEnd || remaining === undefined) restoreMoment(app, end);
   else {
     restoreMoment(app, atSameTime(player, saved.moment));
-    if (saved.stopsAtWaits) app.playUntilWait();
-    else app.play(saved.isPlaying);
+    app.play(saved.isPlaying);
   }
   sessionStorage.removeItem(KEY);
   const skipped = refused === 0 ? '' : ` Actions that are no longer possible: ${refused}.`;
-  app.notify(`Replayed the run with your edit.${skipped}`);
+  const news = saved.isAfterEdit ? 'Replayed the run with your edit.' : 'Restored your run.';
+  app.notify(news + skipped);
 }
 
 interface Reopened {

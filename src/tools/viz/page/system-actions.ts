@@ -65,14 +65,23 @@ function onlyKey(
 function send(app: App, request: EventRequest): void {
   const { actor, key } = request;
   const { recording, position } = app.player;
-  const { value, members } = recording.stateOf(actor, position);
+  // A running system gets the event now, even while the view shows its past.
+  const now = app.simulated === undefined ? recording.length : position;
+  const { value, members, status } = recording.stateOf(actor, now);
+  if (status === 'down') {
+    app.notify(`${actor} is down, so the event was not sent. Restart ${actor} first.`);
+    return;
+  }
+  if (status === 'paused') app.notify(`${actor} is paused. It handles the event when it resumes.`);
   // Such an actor takes no step, so nothing else would tell the user.
   if (members === undefined && hasFinished(recording.chartOf(actor), value)) {
     app.notify(`${actor} is in a final state, so it ignores all events.`);
   }
   if (members !== undefined) app.selectMember(actor, key);
-  app.act(askSystem(request));
-  // Otherwise the event would stay in flight, or a live view would stay in the past.
+  // The call to a paused actor times out, although its event stays in the mailbox.
+  const line = app.player instanceof LivePlayer ? app.player.line : undefined;
+  if (line !== undefined && status === 'paused') void line.request(askSystem(request));
+  else app.act(askSystem(request));
+  // Otherwise a live view would stay in the past.
   if (app.simulated === undefined) app.toEnd();
-  else app.playUntilWait();
 }

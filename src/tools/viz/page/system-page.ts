@@ -6,6 +6,7 @@ import { isSystem } from '../../../services/system/define.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
 import { loadSimulated } from '../../system-sim/clock.js';
 import { namedStates } from '../../system-sim/coverage.js';
+import { searchScenario } from '../../system-sim/scenario.js';
 import {
   FAILURE_PAGE,
   type SystemSearch,
@@ -13,7 +14,7 @@ import {
   type Variables,
 } from '../model/build-status.js';
 import type { Setup } from '../model/player.js';
-import { loadedSystem, loadSystem, SYSTEM, scenarioOf } from '../model/scenarios.js';
+import { loadedSystem, loadSystem, SYSTEM } from '../model/scenarios.js';
 import { type Bundle, runBundle } from '../play/bundle.js';
 import type { App } from './app.js';
 import { byId, h, setText } from './dom.js';
@@ -84,7 +85,9 @@ function showSearch(app: App, bar: SearchBar, search: SystemSearch): void {
 
 /** A failure may depend on an import that a stand-in has replaced, such as `node:assert`. */
 function reproduces(setup: Setup, detail: string): boolean {
-  const scenario = scenarioOf(setup.scenario);
+  const system = loadedSystem()?.definition;
+  if (system === undefined) return false;
+  const scenario = searchScenario(system);
   const run = new PreparedRun({ ...setup, scenario, recorder: undefined, isOpen: false });
   const violation = run.runToViolation();
   // Only the search can add the file and the line.

@@ -27,10 +27,7 @@ export class SystemView implements View {
   #bodyClass: string | undefined;
 
   constructor(app: App, pane: HTMLElement) {
-    const replay = (): void => {
-      app.seek(app.player.recording.stepScale.timeAt(0));
-      app.play(true);
-    };
+    const replay = (): void => app.replay();
     const title = 'Play the run slowly from its first recorded step';
     byId('run').append(button('Replay', replay, { id: 'replay', class: 'of-system', title }));
     const region = { tabindex: 0, role: 'region', 'aria-label': 'State and context of each actor' };

@@ -37,7 +37,7 @@ export class Transport implements View {
   #marks = '';
 
   constructor(app: App, parent: HTMLElement) {
-    this.#play = button('Play', () => app.play(!app.isPlaying), { class: 'play', id: 'play' });
+    this.#play = button('Play', () => app.togglePlay(), { class: 'play', id: 'play' });
     this.#scrub = h('input', {
       type: 'range',
       min: 0,

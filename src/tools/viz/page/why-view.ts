@@ -8,7 +8,6 @@ import { whyEntry } from '../model/why-entry.js';
 import { whyMessage } from '../model/why-message.js';
 import type { App, View } from './app.js';
 import { h, set, setText } from './dom.js';
-import { waitHint } from './now-view.js';
 import { presentationOf } from './presentation.js';
 
 export function whyView(cluster: HTMLElement, logs: HTMLElement): View {
@@ -28,7 +27,7 @@ function textOf(app: App): string {
   const { selection, player } = app;
   switch (selection.type) {
     case 'actor':
-      return presentationOf(app).explainActor(player, selection.actor) + waitHint(app);
+      return presentationOf(app).explainActor(player, selection.actor);
     case 'link':
       return linkText(player, selection.from, selection.to);
     case 'message':

@@ -1,0 +1,64 @@
+/**
+ * Lets the user pick the options of a stub's `choose`. A stub is synchronous, so the simulator
+ * cannot wait inside it. The player therefore undoes a step that had an unanswered question, and
+ * repeats that step after the answer.
+ */
+import type { Simulation } from '../../sim/simulation.js';
+import { valueText } from '../../system-sim/words.js';
+
+export interface Question {
+  /** The actor or the member that invokes the stub. */
+  readonly caller: string;
+  readonly stub: string;
+  readonly options: readonly string[];
+  /** The options that the user has already picked for the same step. */
+  readonly earlier: readonly string[];
+}
+
+/** The choices of one step of the simulator. */
+interface StepChoices {
+  readonly step: number;
+  /** The positions of the options that the user has picked, in the order of the calls. */
+  readonly answers: number[];
+  readonly picked: string[];
+  unanswered?: Question;
+}
+
+export class UserChoices {
+  readonly #sim: Simulation;
+  #current: StepChoices = { step: -1, answers: [], picked: [] };
+
+  constructor(sim: Simulation) {
+    this.#sim = sim;
+  }
+
+  /** The first call of `choose` in the latest step that had no answer. */
+  get unanswered(): Question | undefined {
+    return this.#current.step === this.#sim.kernel.steps ? this.#current.unanswered : undefined;
+  }
+
+  /** An answer applies only to the next step, so it cannot reach an unrelated stub. */
+  answer(position: number): void {
+    this.#choicesOf(this.#sim.kernel.steps + 1).answers.push(position);
+  }
+
+  /** Returns undefined if the user has not answered. The seed then decides. */
+  pick(caller: string, stub: string, values: readonly unknown[]): number | undefined {
+    if (values.length === 1) return 0;
+    const choices = this.#choicesOf(this.#sim.kernel.steps);
+    const options = values.map((it) => valueText(it));
+    const position = choices.answers.shift();
+    const option = options[position ?? -1];
+    if (option !== undefined) {
+      choices.picked.push(option);
+      return position;
+    }
+    choices.unanswered ??= { caller, stub, options, earlier: [...choices.picked] };
+    return undefined;
+  }
+
+  #choicesOf(step: number): StepChoices {
+    if (this.#current.step !== step) this.#current = { step, answers: [], picked: [] };
+    return this.#current;
+  }
+}
