@@ -208,7 +208,7 @@ export class App {
     this.select({ type: 'none' });
   }
 
-  /** Does the same as the Play button, which passes the wait at which a user's system has paused. */
+  /** The Play button also passes the wait at which a user's system has paused. */
   togglePlay(): void {
     if (!this.isPlaying) this.#pacing.passWait(this.player);
     this.play(!this.isPlaying);
