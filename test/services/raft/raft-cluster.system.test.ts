@@ -268,15 +268,15 @@ test('raft on threads: an unread stream blocks nothing, and later gets a snapsho
 
 test('raft on threads: invalid calls fail with an error code', async (t) => {
   const start = RaftCluster.start;
-  await t.rejects(start({ nodes: 0 }), { code: 'USAGE' });
-  await t.rejects(start({ nodes: ['a', 'a'] }), { code: 'USAGE' });
-  await t.rejects(start({ nodes: 1, electionMs: [50, 20] }), { code: 'USAGE' });
-  await t.rejects(start({ nodes: 1, heartbeatMs: 500 }), { code: 'USAGE' });
+  await t.rejects(start({ nodes: 0, memory: true }), { code: 'USAGE' });
+  await t.rejects(start({ nodes: ['a', 'a'], memory: true }), { code: 'USAGE' });
+  await t.rejects(start({ nodes: 1, electionMs: [50, 20], memory: true }), { code: 'USAGE' });
+  await t.rejects(start({ nodes: 1, heartbeatMs: 500, memory: true }), { code: 'USAGE' });
   await t.rejects(start({ nodes: 1, memory: true, dataDir: t.testdir() }), { code: 'USAGE' });
   const missing = new URL('./no-such-service.js', import.meta.url);
-  await t.rejects(start({ nodes: 1, service: { module: missing } }), { code: 'APP' });
+  await t.rejects(start({ nodes: 1, memory: true, service: { module: missing } }), { code: 'APP' });
   const none = { module: SUM, exportName: 'none' };
-  await t.rejects(start({ nodes: 1, service: none }), { code: 'APP' });
+  await t.rejects(start({ nodes: 1, memory: true, service: none }), { code: 'APP' });
 
   const dataDir = t.testdir();
   const raft = await system(t, { nodes: 2, dataDir });
