@@ -1,17 +1,25 @@
-/** Selects the quarter of the injected bugs that the system suite checks. */
+/**
+ * Spreads the slow cases of a test file over consecutive commits. The number of commits selects the
+ * cases, or 0 without git. `ROTATION` replaces that number, and `ROTATION=all` runs every case.
+ */
 import { spawnSync } from 'node:child_process';
-import { ROOT } from '../../suites.js';
+import type { Test } from 'tap';
+import { ROOT } from './suites.js';
+
+function commitCount(): string {
+  const git = spawnSync('git', ['rev-list', '--count', 'HEAD'], { cwd: ROOT, encoding: 'utf8' });
+  return git.status === 0 ? git.stdout.trim() : '0';
+}
 
 /**
- * Returns 0 to 3: `BUG_QUARTER` if it is set, and otherwise a value from the number of commits. Any
- * four commits in a row therefore check all bugs. Without git, the result is 0.
+ * Returns a function that accepts one in `parts` of the case numbers. Any `parts` commits in a row
+ * run all cases. The file's output says how to repeat the selection.
  */
-export function bugQuarter(): number {
-  const given = process.env['BUG_QUARTER'];
-  if (given === undefined) {
-    const git = spawnSync('git', ['rev-list', '--count', 'HEAD'], { cwd: ROOT, encoding: 'utf8' });
-    return git.status === 0 ? Number(git.stdout) % 4 : 0;
-  }
-  if (!/^[0-3]$/.test(given)) throw new Error(`BUG_QUARTER must be 0, 1, 2 or 3, not '${given}'`);
-  return Number(given);
+export function rotation(file: Test, parts: number): (number: number) => boolean {
+  const given = process.env['ROTATION'] ?? commitCount();
+  if (given === 'all') return () => true;
+  if (!/^\d+$/.test(given)) throw new Error(`ROTATION must be a number or 'all', not '${given}'`);
+  const part = Number(given) % parts;
+  file.comment(`note: 1 in ${parts} of the slow cases ran. To repeat them, set ROTATION=${part}.`);
+  return (number) => number % parts === part;
 }

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { t as file } from 'tap';
 import { removeLeftovers } from '../../bench/framework/leftovers.js';
 import { BENCHMARKS } from '../../bench/registry.js';
-import { HAS_SAMPLE, isSelected, scaledTest, test } from '../repeats.js';
+import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../repeats.js';
+import { rotation } from '../rotation.js';
 import { MAIN } from '../tools/cli/child.js';
 import { until } from '../until.js';
 import { processesIn, serversIn } from './processes.js';
@@ -17,7 +18,9 @@ file.setTimeout(0);
 /** One starts servers, and the other blocks its thread and writes to the working directory. */
 const SAMPLE = ['restart', 'disk-log'];
 
-const NAMES = BENCHMARKS.map((it) => it.name).filter((it) => isSelected(it, SAMPLE));
+const OTHERS = BENCHMARKS.map((it) => it.name).filter((it) => !SAMPLE.includes(it));
+const isInTurn = HAS_REPEATS ? rotation(file, 4) : () => false;
+const NAMES = [...(HAS_SAMPLE ? SAMPLE : []), ...OTHERS.filter((_, at) => isInTurn(at))];
 const CASES = [
   ...NAMES.map((name) => [name, 'SIGINT'] as const),
   ...(HAS_SAMPLE ? [['restart', 'SIGKILL'] as const] : []),

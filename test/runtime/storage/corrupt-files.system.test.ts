@@ -13,6 +13,7 @@ import { type OpenStoreOptions, openStore } from '../../../src/store/store.js';
 import { localAccess } from '../../../src/store/store-access.js';
 import { Telemetry } from '../../../src/store/telemetry/telemetry.js';
 import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../../repeats.js';
+import { rotation } from '../../rotation.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
 import { ALL_FAULTS, copyData, type FileFault, fingerprint, injectFault } from './file-faults.js';
@@ -37,11 +38,13 @@ const SAMPLE = [
   'cluster: three JSON files are garbage',
 ];
 
+const isInTurn = HAS_REPEATS ? rotation(file, 4) : () => false;
+
 /** `CASES` selects cases by a regular expression. */
-function isWanted(name: string): boolean {
+function isWanted(name: string, isRepeated = HAS_REPEATS): boolean {
   const { CASES } = process.env;
   if (CASES !== undefined) return new RegExp(CASES).test(name);
-  return SAMPLE.some((it) => name.startsWith(it)) ? HAS_SAMPLE : HAS_REPEATS;
+  return SAMPLE.some((it) => name.startsWith(it)) ? HAS_SAMPLE : isRepeated;
 }
 
 function open(options: OpenStoreOptions) {
@@ -364,9 +367,13 @@ for (const mode of ['one server', 'cluster']) {
       const cases = Object.entries(files).flatMap(([kind, path]) => {
         return ALL_FAULTS.map((fault) => ({ mode, stop, kind, path, fault }));
       });
-      for (const given of cases) {
+      for (const [at, given] of cases.entries()) {
         const name = `${mode}, ${stop}: ${given.kind} is ${given.fault}`;
-        if (!isWanted(name) || !deployment.prepare(stop, [given.path], given.fault)) continue;
+        // A cluster checks these files with the same code as one server, which gets every fault.
+        const isCovered = mode === 'cluster' && /segment|snapshot|log id/.test(given.kind);
+        const isRepeated = isCovered ? isInTurn(at) : HAS_REPEATS;
+        if (!isWanted(name, isRepeated) || !deployment.prepare(stop, [given.path], given.fault))
+          continue;
         await t.test(name, async (t) => {
           await checkCase(t, deployment, given);
           const hasSecond = mode === 'one server' && expectation(given) === 'rebuild';

@@ -20,7 +20,8 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { t as file, type Test } from 'tap';
 import { RaftCluster, startReplicated, startStore } from '../../../src/entry/lazy.js';
-import { HAS_REPEATS, isSelected, scaledTest, test } from '../../repeats.js';
+import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../../repeats.js';
+import { rotation } from '../../rotation.js';
 import { MAIN } from '../../tools/cli/child.js';
 import { until } from '../../until.js';
 import {
@@ -122,12 +123,14 @@ async function checkCase(t: Test, servers: Servers, fault: string, end: string):
   for (const server of servers) t.notMatch(server.process.stderr, /replica_(corrupt|rebuilt)/);
 }
 
-for (const [layout, [count, words]] of Object.entries(LAYOUTS)) {
-  for (const fault of Object.keys(FAULTS)) {
-    for (const end of ['a kill', 'a clean stop']) {
+// In each extended run, a fault meets every layout and both ends, but not in all combinations.
+const isInTurn = HAS_REPEATS ? rotation(file, 2) : () => false;
+for (const [row, [layout, [count, words]]] of Object.entries(LAYOUTS).entries()) {
+  for (const [column, fault] of Object.keys(FAULTS).entries()) {
+    for (const [at, end] of ['a kill', 'a clean stop'].entries()) {
       const name = `${layout}: ${fault}, then ${end}`;
       if (fault.includes('journals') && words !== SHARDED) continue;
-      if (!isSelected(name, SAMPLE)) continue;
+      if (!(SAMPLE.includes(name) ? HAS_SAMPLE : isInTurn(row + column + at))) continue;
       scaledTest(name, async (t) => checkCase(t, await startServers(t, count, words), fault, end));
     }
   }

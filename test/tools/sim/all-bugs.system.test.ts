@@ -1,7 +1,7 @@
 /**
  * Fails if an injected bug escapes, as `conclave sim --bug all` does. To save time, each bug first
  * runs with its seed in `bug-seeds.json`. `UPDATE=1` rewrites that file after a scenario changes.
- * The system suite checks a quarter of the bugs (`bug-quarter.ts`), and the extended suite all.
+ * The system suite checks a quarter of the bugs (`rotation.ts`), and the extended suite all.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
@@ -11,14 +11,14 @@ import { BUG_SEEDS, isExpected } from '../../../src/tools/cli/sim-bugs.js';
 import runSeed from '../../../src/tools/cli/sim-worker.js';
 import { LABS, SCENARIOS, simulate, usualNodes } from '../../../src/tools/sim-api/index.js';
 import { HAS_REPEATS } from '../../repeats.js';
-import { bugQuarter } from './bug-quarter.js';
+import { rotation } from '../../rotation.js';
 
 file.setTimeout(0);
 
 const FILE = new URL('../../../../test/tools/sim/bug-seeds.json', import.meta.url);
 const SEEDS = Array.from({ length: BUG_SEEDS.last }, (_, at) => at + 1);
 const IS_UPDATE = process.env['UPDATE'] === '1';
-const QUARTER = HAS_REPEATS || IS_UPDATE ? undefined : bugQuarter();
+const isChecked = HAS_REPEATS || IS_UPDATE ? () => true : rotation(file, 4);
 /** The bugs that seed 1 does not catch. */
 const known: Record<string, number | undefined> = JSON.parse(readFileSync(FILE, 'utf8'));
 const found: Record<string, number> = {};
@@ -37,16 +37,9 @@ function failureOf(task: SeedTask) {
   }
 }
 
-if (QUARTER !== undefined) {
-  const command = `BUG_QUARTER=${QUARTER} npm test -- dist/test/tools/sim/all-bugs.system.test.js`;
-  file.comment(`note: a quarter of the injected bugs is checked. To repeat it: ${command}`);
-}
-
 for (const scenario of [...SCENARIOS, ...LABS]) {
   const { name, bugs, caughtBy } = scenario;
-  for (const bug of Object.keys(bugs).filter(
-    (_, at) => QUARTER === undefined || at % 4 === QUARTER,
-  )) {
+  for (const bug of Object.keys(bugs).filter((_, at) => isChecked(at))) {
     if (LABS.includes(scenario) && inherited.has(bug)) continue;
     test(`${name}: the injected bug '${bug}' is caught`, async (t) => {
       const id = `${name} ${bug}`;

@@ -10,7 +10,8 @@ import { Nodes } from '../../../../src/tools/system-sim/exhaustive/nodes.js';
 import { Roster } from '../../../../src/tools/system-sim/exhaustive/roster.js';
 import { JUMP_MICROS } from '../../../../src/tools/system-sim/exhaustive/state.js';
 import { Transitions } from '../../../../src/tools/system-sim/exhaustive/transitions.js';
-import { scaledTest, seedsFrom, test } from '../../../repeats.js';
+import { HAS_REPEATS, scaledTest, seedsFrom, test } from '../../../repeats.js';
+import { rotation } from '../../../rotation.js';
 import {
   FAULT_FIELDS,
   FEATURES,
@@ -23,7 +24,9 @@ import { compareSearches, type Verdict } from './comparison.js';
 
 suite.setTimeout(300_000);
 
-const SEEDS = seedsFrom(1, { system: 25, extended: 400 });
+const isInTurn = HAS_REPEATS ? rotation(suite, 4) : () => true;
+const seedsOf = (counts: Parameters<typeof seedsFrom>[1]) => seedsFrom(1, counts).filter(isInTurn);
+const SEEDS = seedsOf({ system: 25, extended: 400 });
 
 scaledTest('generated systems: all searches agree, and no seed sees more', async (t) => {
   const verdicts: Verdict[] = [];
@@ -32,6 +35,8 @@ scaledTest('generated systems: all searches agree, and no seed sees more', async
     verdicts.push(...comparison.verdicts);
     t.same(comparison.disagreements, [], `seed ${seed}`);
   }
+  // The system suite checks the generator, because its seeds do not change with the commit.
+  if (HAS_REPEATS) return;
   for (const verdict of ['complete', 'fails', 'failsByFaults']) {
     const share = verdicts.filter((it) => it === verdict).length / verdicts.length;
     t.ok(share > 0.15, `${Math.round(100 * share)}% of the verdicts are '${verdict}'`);
@@ -42,7 +47,7 @@ for (const feature of FEATURES) {
   scaledTest(
     `generated systems: the searches also agree with the feature '${feature}'`,
     async (t) => {
-      for (const seed of seedsFrom(1, { system: 4, extended: 100 })) {
+      for (const seed of seedsOf({ system: 4, extended: 100 })) {
         t.same(
           compareSearches(generateWith(feature, seed), seed).disagreements,
           [],
@@ -54,12 +59,12 @@ for (const feature of FEATURES) {
 }
 
 scaledTest('generated systems: the searches also agree on reliable and mixed links', async (t) => {
-  for (const seed of seedsFrom(1, { system: 12, extended: 150 })) {
+  for (const seed of seedsOf({ system: 12, extended: 150 })) {
     const blueprint = withReliableLinks(generateBlueprint(seed), seed);
     t.same(compareSearches(blueprint, seed).disagreements, [], `seed ${seed}`);
   }
   for (const feature of FEATURES) {
-    for (const seed of seedsFrom(1, { system: 1, extended: 20 })) {
+    for (const seed of seedsOf({ system: 1, extended: 20 })) {
       const blueprint = withReliableLinks(generateWith(feature, seed), seed);
       t.same(compareSearches(blueprint, seed).disagreements, [], `${feature}, seed ${seed}`);
     }
