@@ -1,6 +1,6 @@
 /** Finds and loads the file that exports a system, in the application's thread. */
 import { existsSync } from 'node:fs';
-import { loadModule } from '../../runtime/loader/load.js';
+import { loadCurrentModule } from '../../runtime/loader/current.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { localPath, moduleUrl } from '../../runtime/support/user-module.js';
 import type { SystemDefinition } from './define.js';
@@ -18,7 +18,7 @@ export function moduleUrlOf(module: URL | string, needed: string): string {
 
 export async function loadDefinition(url: string): Promise<SystemDefinition> {
   try {
-    return requireSystem(await loadModule(url));
+    return requireSystem(await loadCurrentModule(url));
   } catch (cause) {
     const code = hasCode(cause, 'USAGE') ? 'USAGE' : 'APP';
     throw new ConclaveError(code, `cannot run '${localPath(url)}': ${messageOf(cause)}`, { cause });

@@ -214,3 +214,23 @@ test("checkDeploy: it predicts the guide's deploy, and changes nothing", async (
   writeFileSync(join(backup, 'actors/extra'), '');
   await t.rejects(check('shop.js'), { code: 'DATA_CORRUPT' });
 });
+
+test('deploys: one process checks and starts a module as it is after an edit', async (t) => {
+  const machineWith = (state: string) => `import { createMachine } from 'xstate';
+    export const machine = createMachine({ initial: '${state}', states: { ${state}: {} } });`;
+  const folder = projectWith(t, {
+    'machine.mjs': machineWith('open'),
+    'shop.mjs': `import { defineSystem } from 'conclave/system';
+      import { machine } from './machine.mjs';
+      export default defineSystem({ actors: { shop: { machine, persist: true } } });`,
+  });
+  const [module, backup] = ['shop.mjs', 'backup'].map((it) => join(folder, it)) as [string, string];
+  {
+    await using system = await startSystem({ module, dataDir: join(folder, 'data') });
+    await system.actors['shop']?.getSnapshot(FOREVER);
+    await system.backup(backup);
+  }
+  t.match(await checkDeploy({ module, backup }), { broken: 0 });
+  writeFileSync(join(folder, 'machine.mjs'), machineWith('closed'));
+  t.match(await checkDeploy({ module, backup }), { broken: 1 });
+});
