@@ -4,6 +4,7 @@
  */
 
 import { Actor, type ActorHost } from '../../../actors/actor.js';
+import { Fifo } from '../../../actors/fifo.js';
 import type {
   ActorPorts,
   Address,
@@ -139,7 +140,7 @@ export class LocalActor implements Mailbox, Resident {
   #keepalives: ((state: unknown) => readonly Outgoing[]) | undefined;
   #onDrain: (() => boolean) | undefined;
   #watcher: MailboxWatcher | undefined;
-  #inbox: Input[] = [];
+  readonly #inbox = new Fifo<Input>();
   #alarm: Micros | undefined;
   /** Records below this number are being deleted. 0: no deletion is in progress. */
   #obsoleteBefore = 0;
@@ -354,15 +355,12 @@ export class LocalActor implements Mailbox, Resident {
     if (this.#options.owner.isPaused) return false;
     this.#notifyDurable();
     for (const noReply of this.#requests.expire(now)) this.#put(noReply);
-    const inbox = this.#inbox;
     const { turnInputsMax = TURN_INPUTS_MAX } = this.#options.binding;
-    const all = inbox.length <= turnInputsMax;
-    const batch = all ? inbox : inbox.slice(0, turnInputsMax);
-    this.#inbox = all ? [] : inbox.slice(turnInputsMax);
+    const batch = this.#inbox.take(turnInputsMax);
     this.#turnCount++;
     this.#actor.turn(batch);
     const handled = batch.length - this.#actor.unhandledCount;
-    if (handled < batch.length) this.#inbox = batch.slice(handled).concat(this.#inbox);
+    if (handled < batch.length) this.#inbox.putBack(batch.slice(handled));
     this.#inputCount += handled;
     this.#watcher?.onLength(this.#inbox.length);
     this.#notifyTurn(now);
@@ -455,7 +453,8 @@ export class LocalActor implements Mailbox, Resident {
 
   /** Queues an input. The mailbox limit applies only to messages, so completions are never lost. */
   #put(input: Input): void {
-    const length = this.#inbox.push(input);
+    this.#inbox.push(input);
+    const { length } = this.#inbox;
     if (length % WATCHED_INPUTS === 0) this.#watcher?.onLength(length);
     this.#options.host.ready(this);
   }

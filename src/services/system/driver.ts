@@ -4,6 +4,7 @@
  * Threads and the simulator run this same code, each with its own `MachineHost`.
  */
 import type { AnyActorDefinition, Driver, StepListener } from '../../../actors/define-actor.js';
+import { Fifo } from '../../../actors/fifo.js';
 import type {
   ActorPorts,
   Address,
@@ -106,7 +107,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   /** A named actor has crashed, and waits for the disk before it exits. It loses its mailbox. */
   protected hasCrashed = false;
   /** The work of each `completed` input in the mailbox, oldest first. */
-  readonly #posted: (() => void)[] = [];
+  readonly #posted = new Fifo<() => void>();
   /** The events that the last of those inputs will handle, if `postEvent` has posted it. */
   #lateEvents: (() => void)[] | undefined;
   /** For each promise under a `concurrency` limit, the function that gives up its slot. */
