@@ -1,6 +1,5 @@
 /** The filters and pages of a family's `list`, and the result of its `count`. */
 import type { AnyStateMachine, StateValue } from 'xstate';
-import type { Address } from '../../../../actors/ports.js';
 import { pathOf } from '../../../runtime/chart-model/paths.js';
 import { usage } from '../../../runtime/support/errors.js';
 import { listOf } from '../../../runtime/support/list-of.js';
@@ -10,8 +9,8 @@ import { leavesOf } from '../../../runtime/xstate/snapshots.js';
 import { MEMBER_STATUSES, type MemberFilter, type MemberStatus } from '../host.js';
 import type { MachineInstance } from '../instance.js';
 import { memberOf } from '../messaging/addresses.js';
-import { keyOf } from '../messaging/peers.js';
 import type { MemberListOptions } from '../options.js';
+import { memberKey } from './member-order.js';
 
 /** Returns undefined for a plain list. Throws `USAGE` for a bad option. */
 export function filterOf(
@@ -53,31 +52,25 @@ function pathsOf(machine: AnyStateMachine): string[] {
   return [...nodesOf(machine).values()].flatMap(({ path }) => pathOf(path) || []);
 }
 
-/** Selects the members of one partition. The result has the first `limit` keys, in no order. */
+/** Selects the first `limit` members that match the filter's state and status. */
 export function selectMembers(
-  members: ReadonlyMap<Address, MachineInstance>,
+  members: Iterable<MachineInstance>,
   filter: MemberFilter | undefined,
 ): MemberStatus[] {
-  const { state, limit = Infinity, after } = filter ?? {};
-  let found: MemberStatus[] = [];
-  /** At least `limit` members have a key up to this one. */
-  let last: string | undefined;
-  for (const [name, member] of members) {
-    // The key comes first, because reading a member's snapshot takes several cache misses.
-    const key = name.includes('%') ? keyOf(name) : name.slice(name.indexOf('#') + 1);
-    if ((after !== undefined && key <= after) || (last !== undefined && key > last)) continue;
+  const { state, limit = Infinity } = filter ?? {};
+  const found: MemberStatus[] = [];
+  for (const member of members) {
+    if (found.length >= limit) break;
     const status = statusOf(member);
     const snapshot = member.lastSnapshot;
     if (filter?.status !== undefined && status !== filter.status) continue;
     // As in `count`, a failed member is in no state, unless the caller asks for failed members.
     const isInNoState = status === 'failed' && filter?.status === undefined;
     if (state !== undefined && (isInNoState || !snapshot?.matches(state))) continue;
+    const key = memberKey(member);
     found.push(filter === undefined ? { key, status } : { key, status, state: snapshot?.value });
-    if (found.length <= 2 * limit) continue;
-    found = firstMembers(found, limit);
-    last = found.at(-1)?.key;
   }
-  return found.length > limit ? firstMembers(found, limit) : found;
+  return found;
 }
 
 /** Sorts the members by key, in place, and returns the first ones. */

@@ -32,6 +32,7 @@ import { DELAY_MICROS_MAX } from '../stepping/stepper.js';
 import { decodeRecord } from '../storage/records.js';
 import { memberHeaderBytes } from '../storage/rows.js';
 import { repairAdvice } from '../storage/stored-outcomes.js';
+import { MemberOrder } from './member-order.js';
 import { selectMembers } from './member-search.js';
 import { MemberTimers } from './member-timers.js';
 import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
@@ -69,6 +70,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   declare readonly spec: SystemFamily;
   readonly #load: (records: Iterable<Uint8Array>) => StoredMembers;
   readonly #members = new Map<Address, MachineInstance>();
+  /** Undefined until the first list with a filter, so that other families do not pay for it. */
+  #order: MemberOrder<MachineInstance> | undefined;
   readonly #counts = new StateCounts();
   readonly #timers = (this.host.memberTimers ??
     new MemberTimers()) as MemberTimers<MachineInstance>;
@@ -137,7 +140,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   list(answer: (members: readonly MemberStatus[]) => void, filter?: MemberFilter): void {
-    this.#survey(() => selectMembers(this.#members, filter), answer);
+    this.#survey(() => selectMembers(this.#candidates(filter), filter), answer);
   }
 
   readCounts(answer: (counts: MemberCounts) => void): void {
@@ -318,6 +321,12 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     });
   }
 
+  #candidates(filter: MemberFilter | undefined): Iterable<MachineInstance> {
+    if (filter === undefined) return this.#members.values();
+    this.#order ??= new MemberOrder(this.#members.values());
+    return this.#order.after(filter.after);
+  }
+
   #report(name: Address, answer: (report: InstanceReport | undefined) => void): void {
     const member = this.#current(name);
     let report = member && this.reportOf(member);
@@ -403,7 +412,11 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
     const member = new MachineInstance(name, this);
     const cause = member.start(undefined, CREATION)?.error;
-    if (cause === undefined) return getOrAdd(this.#members, name, () => member);
+    if (cause === undefined) {
+      this.#members.set(name, member);
+      this.#order?.add(member);
+      return member;
+    }
     this.host.removeMember();
     this.host.reportException(name, 'the first step threw, so the member does not exist', cause);
     const problem = `the event '${event.type}' threw while it created '${name}'`;
@@ -426,6 +439,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.#timers.cancel(member, RESTART);
     this.#timers.cancel(member, EXPIRY);
     this.#members.delete(name);
+    this.#order?.delete(member);
     this.#counts.update(member);
     this.#stored.delete(member);
     this.#supervisors.delete(member);
