@@ -186,7 +186,7 @@ export class MachineInstance {
   /** Cancels the timers and invokes. The effects of earlier steps still leave. */
   stop(next: IdleStage = STOPPED): void {
     const driver = this.#driver;
-    const { timers = [], invokes = [] } = this.#stepper?.checkpoint() ?? {};
+    const { timers = [], invokes = [] } = this.#stepper?.save() ?? {};
     for (const [name] of timers) driver.cancelTimer(this, name);
     for (const [invoke] of invokes) driver.outbox.whenStored(() => driver.stopInvoke(invoke));
     driver.settled.delete(this);
@@ -312,6 +312,7 @@ export class MachineInstance {
       this.finishedMs = finishedMs;
       return { error: error as Error, isUnstorable };
     }
+    this.#stepper?.commit();
     if (record !== undefined && this.#store(record) && event !== undefined) this.#publish();
     return step;
   }

@@ -1,51 +1,52 @@
 /**
- * The timers of all members of a partition, in a heap. The actor loop's `TimerSet` scans its
- * timers, so it gets only one, for the earliest deadline here.
+ * The timers of all members of a partition, in a heap. The actor loop gets only one timer, for the
+ * earliest deadline here.
  */
 import { BinaryHeap } from '../../../../actors/binary-heap.js';
 import type { Micros } from '../../../../actors/ports.js';
+import { firesBefore, type QueuedTimer, TimerQueue } from '../../../../actors/timer-queue.js';
 
 export interface DueTimer<Member> {
   readonly member: Member;
   readonly name: string;
 }
 
-interface MemberTimer<Member> extends DueTimer<Member> {
-  readonly deadline: Micros;
-  /** Breaks ties between equal deadlines: the timer that was set first fires first. */
-  readonly sequence: number;
+interface MemberTimer<Member> extends DueTimer<Member>, QueuedTimer {
   /** False once the timer has fired, or has been cancelled. */
   isPending: boolean;
 }
 
 export class MemberTimers<Member> {
   /** A cancelled timer stays until it reaches the top, or the cancelled ones are the majority. */
-  readonly #heap = new BinaryHeap<MemberTimer<Member>>(isBefore);
-  /** Most members have one timer, for which a list of the exact size is far smaller than a map. */
-  readonly #pending = new Map<Member, readonly MemberTimer<Member>[]>();
+  readonly #heap = new BinaryHeap<MemberTimer<Member>>(firesBefore);
+  /** Most members have one timer, which is far smaller without a queue. */
+  readonly #pending = new Map<Member, MemberTimer<Member> | TimerQueue<MemberTimer<Member>>>();
   #pendingCount = 0;
   #sequence = 0;
 
   set(member: Member, name: string, deadline: Micros): void {
     const timer = { member, name, deadline, sequence: this.#sequence++, isPending: true };
     this.cancel(member, name);
-    this.#pending.set(member, this.#pending.get(member)?.concat(timer) ?? [timer]);
+    const own = this.#pending.get(member);
+    if (own === undefined) this.#pending.set(member, timer);
+    else if (own instanceof TimerQueue) own.add(timer);
+    else this.#pending.set(member, new TimerQueue<MemberTimer<Member>>().add(own).add(timer));
     this.#pendingCount++;
     this.#heap.push(timer);
   }
 
   cancel(member: Member, name: string): void {
-    const timers = this.#pending.get(member);
-    const at = timers?.findIndex((timer) => timer.name === name) ?? -1;
-    if (timers === undefined || at < 0) return;
-    (timers[at] as MemberTimer<Member>).isPending = false;
-    if (timers.length === 1) this.#pending.delete(member);
-    else this.#pending.set(member, timers.toSpliced(at, 1));
+    const timer = this.#find(member, name);
+    if (timer === undefined) return;
+    timer.isPending = false;
+    const own = this.#pending.get(member);
+    if (own instanceof TimerQueue && own.size > 1) own.delete(name);
+    else this.#pending.delete(member);
     if (this.#heap.size > 2 * --this.#pendingCount) this.#heap.filter((it) => it.isPending);
   }
 
   deadlineOf(member: Member, name: string): Micros | undefined {
-    return this.#pending.get(member)?.find((timer) => timer.name === name)?.deadline;
+    return this.#find(member, name)?.deadline;
   }
 
   /** The earliest deadline, or undefined if no timer is set. */
@@ -68,13 +69,16 @@ export class MemberTimers<Member> {
   /** Like `takeDue`, among the timers of one member. */
   takeDueOf(member: Member, now: Micros): MemberTimer<Member> | undefined {
     if ((this.next() ?? Infinity) > now) return undefined;
-    const first = this.#pending.get(member)?.reduce((a, b) => (isBefore(b, a) ? b : a));
+    const own = this.#pending.get(member);
+    const first = own instanceof TimerQueue ? own.first() : own;
     if (first === undefined || first.deadline > now) return undefined;
     this.cancel(member, first.name);
     return first;
   }
-}
 
-function isBefore(a: MemberTimer<unknown>, b: MemberTimer<unknown>): boolean {
-  return a.deadline < b.deadline || (a.deadline === b.deadline && a.sequence < b.sequence);
+  #find(member: Member, name: string): MemberTimer<Member> | undefined {
+    const own = this.#pending.get(member);
+    if (own instanceof TimerQueue) return own.get(name);
+    return own?.name === name ? own : undefined;
+  }
 }

@@ -46,6 +46,7 @@ import {
 import { type WithCopies, withCopiedAssignments } from './assignments.js';
 import { type ActorScope, transition } from './fast-path.js';
 import { withFreshContext, withoutWildcards } from './machine-overrides.js';
+import { type NamedTimer, PendingTimers } from './pending-timers.js';
 import { copiedData, visitObjects } from './plain-data.js';
 
 /** A step with more microsteps fails. Otherwise a cycle of transitions would exhaust the memory. */
@@ -122,11 +123,16 @@ export interface StepperOptions {
   sendLate(event: AnyEventObject, invoke?: Invoke): void;
 }
 
-/** The state of a stepper before a step. It shares its data with the machine. */
-export interface Checkpoint {
+/** The state of a stepper between two steps. It shares its data with the machine. */
+export interface StepperState {
   readonly snapshot: AnyMachineSnapshot;
   readonly timers: Map<string, Timer>;
   readonly invokes: Map<Invoke, unknown>;
+}
+
+/** Like `StepperState`, but without a copy of the timers. It is valid until the next `commit`. */
+interface Checkpoint extends Omit<StepperState, 'timers'> {
+  readonly timers: number;
 }
 
 /** The resolved parameters of `raise`, `sendTo` and `emit`. */
@@ -143,11 +149,10 @@ export class MachineStepper {
   hasTakenTransition = false;
   /** Whether the last step has failed because no transition handles an invoke's error. */
   hasUnhandledError = false;
-  /** The pending timers, by their names in the actor's timer port. */
-  #timers = new Map<string, Timer>();
+  readonly #timers = new PendingTimers();
   /** The pending invokes, each with the child that stands for it in the snapshot. */
   #invokes = new Map<Invoke, unknown>();
-  /** Whether a checkpoint has those two maps too. Most steps change neither; see `#unshare`. */
+  /** Whether a checkpoint has that map too. Most steps do not change it; see `#unshare`. */
   #isShared = false;
   readonly #options: StepperOptions;
   readonly #scope: ActorScope;
@@ -163,11 +168,8 @@ export class MachineStepper {
   /** As in XState, the first actions wait until `self.getSnapshot()` has a result. */
   #firstActions: Action[] | undefined;
   #microsteps = 0;
-  #timerCount = 0;
   #version: ActorState['version'];
   #fields: ActorState['fields'];
-  /** The timers that the current step has made uncancellable. A checkpoint shares them. */
-  #released: Timer[] | undefined;
 
   constructor(options: StepperOptions) {
     this.#options = options;
@@ -177,13 +179,14 @@ export class MachineStepper {
 
   get state(): ActorState {
     const { snapshot } = this;
-    const timers = [...this.#timers.values()];
+    const timers = [...this.timers.values()];
     const invokes = [...this.#invokes.keys()];
     return { snapshot, timers, invokes, version: this.#version, fields: this.#fields };
   }
 
+  /** The pending timers, by their names in the actor's timer port. */
   get timers(): ReadonlyMap<string, Timer> {
-    return this.#timers;
+    return this.#timers.byName;
   }
 
   initial(): Step {
@@ -249,23 +252,37 @@ export class MachineStepper {
 
   checkpoint(): Checkpoint {
     this.#isShared = true;
-    return { snapshot: this.snapshot, timers: this.#timers, invokes: this.#invokes };
+    return { snapshot: this.snapshot, timers: this.#timers.checkpoint(), invokes: this.#invokes };
   }
 
   /** Undoes a failed step, apart from the changes that it has made to data in place. */
   rollBack({ snapshot, timers, invokes }: Checkpoint): void {
     this.snapshot = snapshot;
-    this.#timers = timers;
+    this.#timers.rollBack(timers);
     this.#invokes = invokes;
     this.#isShared = true;
+  }
+
+  /** Call this once a step can no longer be rolled back. */
+  commit(): void {
+    this.#timers.commit();
+  }
+
+  save(): StepperState {
+    return { ...this.checkpoint(), timers: new Map(this.timers) };
+  }
+
+  /** Continues from a result of `save`. Later steps change its timers, so pass a copy. */
+  load(state: StepperState): void {
+    this.#timers.load(state.timers);
+    this.rollBack({ ...state, timers: this.#timers.checkpoint() });
   }
 
   /** Replaces all data with an earlier copy of it. The timers and invokes keep running. */
   replaceData({ snapshot, timers, invokes }: ActorState): void {
     this.snapshot = Object.assign(snapshot, { children: this.snapshot.children });
     this.reviveSelf(snapshot.context);
-    for (const [at, timer] of [...this.#timers.values()].entries())
-      Object.assign(timer, timers[at]);
+    for (const [at, timer] of [...this.timers.values()].entries()) Object.assign(timer, timers[at]);
     for (const [at, invoke] of [...this.#invokes.keys()].entries())
       invoke.input = invokes[at]?.input;
   }
@@ -297,10 +314,9 @@ export class MachineStepper {
 
   /** Removes a timer that has fired, and returns it. */
   takeTimer(name: string): Timer {
-    const timer = this.#timers.get(name) as Timer;
-    this.#unshare();
+    const timer = this.timers.get(name) as Timer;
     this.#timers.delete(name);
-    this.#releaseId(timer.id);
+    this.#timers.release(timer.id);
     return timer;
   }
 
@@ -315,8 +331,7 @@ export class MachineStepper {
 
   /** Returns the name of the timer that starts or ends an attempt of the invoke. */
   attemptTimerOf({ id }: Invoke, kind: NonNullable<Timer['attempt']>): string | undefined {
-    for (const [name, it] of this.#timers) if (it.invoke === id && it.attempt === kind) return name;
-    return undefined;
+    return this.#timers.ofInvoke(id).find(([, { attempt }]) => attempt === kind)?.[0];
   }
 
   /** Removes an invoke that has settled. With `retries`, the step for its outcome does that. */
@@ -337,11 +352,10 @@ export class MachineStepper {
     return `the actor '${this.#options.name}'`;
   }
 
-  /** Call this before each change to the maps of timers and invokes. */
+  /** Call this before each change to the map of invokes. */
   #unshare(): void {
     if (!this.#isShared) return;
     this.#isShared = false;
-    this.#timers = new Map(this.#timers);
     this.#invokes = new Map(this.#invokes);
   }
 
@@ -357,12 +371,10 @@ export class MachineStepper {
     } catch (error) {
       this.#ownEvents.length = 0;
       this.#deferredEvents = undefined;
-      for (const timer of this.#released ?? []) timer.isCancellable = true;
       throw this.#explained(error);
     } finally {
       this.#effects = undefined;
       this.#earlySends = undefined;
-      this.#released = undefined;
     }
     return [this.snapshot, effects];
   }
@@ -380,7 +392,7 @@ export class MachineStepper {
       this.#transition(withSender(plainEvent(event), this.#options.name));
     }
     if (this.snapshot.status === 'active') return;
-    this.#cancelTimers(() => true);
+    this.#cancelTimers([...this.timers]);
     // After `rollBack`, the next step must not handle the events that a final step has left.
     this.#ownEvents.length = 0;
     this.#deferredEvents = undefined;
@@ -423,7 +435,7 @@ export class MachineStepper {
     else if (type === 'xstate.raise') this.#delay(params as SendParams, { to: undefined });
     else if (type === 'xstate.cancel') {
       const { sendId } = params as { sendId: string };
-      this.#cancelTimers(({ id, isCancellable }) => isCancellable && id === sendId);
+      this.#cancelTimers(this.#timers.cancellable(sendId));
     } else if (type === 'xstate.emit') {
       const { event } = params as SendParams;
       this.#effects?.push({ type: 'emit', event, payload: encodeMessage('event', event) });
@@ -500,24 +512,13 @@ export class MachineStepper {
     const isAfter = id === event.type && id.startsWith('xstate.after.');
     if (delay === undefined && !isAfter) return false;
     const delayMicros = delayMicrosOf(event.type, delay);
-    this.#releaseId(id);
+    this.#timers.release(id);
     this.#setTimer({ event, delayMicros, id, ...receiver, isCancellable: id !== undefined });
     return true;
   }
 
-  #releaseId(id: string | undefined): void {
-    if (id === undefined) return;
-    for (const timer of this.#timers.values()) {
-      if (timer.id !== id || !timer.isCancellable) continue;
-      timer.isCancellable = false;
-      if (this.#effects !== undefined) this.#released = [...(this.#released ?? []), timer];
-    }
-  }
-
   #setTimer(timer: Timer): void {
-    const name = `${timer.event.type}#${++this.#timerCount}`;
-    this.#unshare();
-    this.#timers.set(name, timer);
+    const name = this.#timers.add(timer);
     this.#effects?.push({ type: 'setTimer', name, timer, micros: this.#schedule(timer) });
   }
 
@@ -535,10 +536,8 @@ export class MachineStepper {
     return Math.max(0, Math.round((timer.dueMs - nowMs) * 1000));
   }
 
-  #cancelTimers(matches: (timer: Timer) => boolean): void {
-    for (const [name, timer] of this.#timers) {
-      if (!matches(timer)) continue;
-      this.#unshare();
+  #cancelTimers(timers: readonly NamedTimer[]): void {
+    for (const [name] of timers) {
       this.#timers.delete(name);
       this.#effects?.push({ type: 'cancelTimer', name });
     }
@@ -600,7 +599,7 @@ export class MachineStepper {
     const child = this.#invokes.get(invoke);
     this.#unshare();
     this.#invokes.delete(invoke);
-    this.#cancelTimers((it) => it.invoke === invoke.id && it.attempt !== undefined);
+    this.#cancelTimers(this.#timers.ofInvoke(invoke.id).filter(([, it]) => it.attempt));
     if (!type.startsWith('xstate.error.')) return false;
     const { attempt = 1, outcome: _, ...kept } = invoke;
     const delayMs = retryDelayMs(policy, { attempt, error }, (problem, cause) => {
@@ -637,7 +636,7 @@ export class MachineStepper {
       this.#unshare();
       this.#invokes.delete(invoke);
       this.#effects?.push({ type: 'stopInvoke', invoke });
-      this.#cancelTimers((timer) => timer.invoke === invoke.id);
+      this.#cancelTimers(this.#timers.ofInvoke(invoke.id));
     }
   }
 

@@ -26,11 +26,11 @@ import {
   settleInvoke,
 } from '../../../services/system/stepping/machine-inputs.js';
 import {
-  type Checkpoint,
   DELAY_MICROS_MAX,
   type Effect,
   MachineStepper,
   type StepperHost,
+  type StepperState,
 } from '../../../services/system/stepping/stepper.js';
 import type { Outcome as InvokeOutcome } from '../../../services/system/storage/records.js';
 import {
@@ -71,7 +71,7 @@ export interface Local {
   /** With `readsKeys`, the number of the actor's invokes so far, which its next key includes. */
   readonly keyCount: number;
   readonly view: View;
-  readonly state: Checkpoint;
+  readonly state: StepperState;
   /** The known results of its inputs. */
   readonly outcomes: Map<string | number, readonly Sampled<Outcome>[]>;
 }
@@ -252,7 +252,7 @@ export class LocalSteps {
       local === undefined || local.isAbsent || (input.kind === 'start' && !spec.persist);
     this.#keyCount = local?.keyCount ?? 0;
     const isLoaded = !isFresh && input.kind !== 'start';
-    stepper.rollBack(isLoaded ? this.#copyOf(local.state) : stoppedState());
+    stepper.load(isLoaded ? this.#copyOf(local.state) : stoppedState());
     if (!isFresh && input.kind === 'start') this.#restore(actor, local.state, input.overdue);
     const before = stepper.state;
     const { coverage } = this.#attempt;
@@ -296,7 +296,7 @@ export class LocalSteps {
   }
 
   /** The time is constant here, so the timers that the search calls overdue get past deadlines. */
-  #restore(actor: number, { snapshot, timers, invokes }: Checkpoint, overdue: readonly number[]) {
+  #restore(actor: number, { snapshot, timers, invokes }: StepperState, overdue: readonly number[]) {
     const stored = { snapshot, timers: [...timers.values()], invokes: [...invokes.keys()] };
     const state = decodeRecord(encodeRecord(stored), this.#specOf(actor).machine);
     for (const [order, at] of overdue.entries()) {
@@ -371,7 +371,7 @@ export class LocalSteps {
   #localOf(actor: number, stepper: MachineStepper, randomSteps: number): Local {
     // This copies new errors, and throws if the actor cannot store its state.
     if (this.#specOf(actor).persist) stepper.encode(stepper.state);
-    const state = stepper.checkpoint();
+    const state = stepper.save();
     const key = this.#keyOf(actor, state);
     const { idCount } = this.#attempt;
     const keyCount = this.#keyCount;
@@ -401,7 +401,7 @@ export class LocalSteps {
     });
   }
 
-  #keyOf(actor: number, { snapshot, timers, invokes }: Checkpoint): string {
+  #keyOf(actor: number, { snapshot, timers, invokes }: StepperState): string {
     const pending = Array.from(timers.values(), ({ event, id, to, invoke, isCancellable }) => {
       // Each delay of a state has one constant event.
       const isAfter = id === event.type && id.startsWith('xstate.after.');
@@ -412,7 +412,7 @@ export class LocalSteps {
   }
 
   /** Without changes in place, steps share their data, which keeps its identity as on threads. */
-  #copyOf({ snapshot, timers, invokes }: Checkpoint): Checkpoint {
+  #copyOf({ snapshot, timers, invokes }: StepperState): StepperState {
     const copies = new Map<object, object>();
     const { changesInPlace } = this.#attempt.model;
     const copy = <T>(data: T): T => (changesInPlace ? copyData(data, copies) : data);
@@ -445,7 +445,7 @@ function keyOfInput(input: Input): string | number {
   return input.kind === 'timer' ? -1 - input.at : `settle ${input.at} ${input.result.id}`;
 }
 
-function stoppedState(): Checkpoint {
+function stoppedState(): StepperState {
   return { snapshot: undefined as never, timers: new Map(), invokes: new Map() };
 }
 
