@@ -1,4 +1,4 @@
-/** The members of a partition in the order of their keys, so that a page of `list` needs no scan. */
+/** The members of a partition, sorted by key, so that a page of `list` needs no scan. */
 import { firstIndex } from '../../../../actors/kv/key-order.js';
 import type { Address } from '../../../../actors/ports.js';
 import { keyOf } from '../messaging/peers.js';
