@@ -72,3 +72,23 @@ test("numbers: a filter's lines mark a number, and an unmarked value is text", a
     await t.rejects(read([line]), { code: 'INPUT', message: /is not a number/ });
   }
 });
+
+test('numbers: a sum that would be rounded fails, even if later counts cancel it', async (t) => {
+  const large = 2 ** 52 - 1;
+  const sumOf = (values: Value[], job: Partial<JobSpec>) =>
+    received(t, { map: emitting(values), combine: 'sum' }, job);
+  t.equal(await sumOf([large, large, -large], {}), `${large}`);
+  await t.rejects(sumOf([large, large, large, -large, -large, -large], {}), /reached 2\^53/);
+  // With one count in each file, only the reduce task adds them.
+  const directory = scratchDirectory(t);
+  const app: App = {
+    name: 'app',
+    granularity: 'lines',
+    output: 'pairs',
+    map: emitting([large]),
+    combine: 'sum',
+    reduce: (_key, values) => show(values),
+  };
+  const inputs = writeInputs(directory, ['k\n', 'k\n', 'k\n']);
+  await t.rejects(runEngine({ app, inputs, directory, job: { reduces: 1 } }), /reached 2\^53/);
+});

@@ -10,6 +10,7 @@
  * The table's hash is private. A different hash (sort/partition.ts) chooses the partition, once per
  * distinct key.
  */
+import { addCounts } from './record-stream.js';
 
 /** The low 24 bits of a slot are the entry's number, from 1. The high 8 bits are from the hash. */
 const NUMBER_MASK = 0xffffff;
@@ -144,7 +145,7 @@ export class ByteTable {
         ((entries[entry + LENGTH] as number) ^ length);
       if (differs === 0 && (length <= HEAD_BYTES || this.#hasRest(entry, bytes, start, end))) {
         const counter = (entry >> 1) + COUNT;
-        this.#counts[counter] = (this.#counts[counter] as number) + count;
+        this.#counts[counter] = addCounts(this.#counts[counter] as number, count);
         return false;
       }
     }

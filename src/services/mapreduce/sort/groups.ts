@@ -3,6 +3,7 @@ import type { ValueKind } from '../app.js';
 import { allocateBlock, copy, textOf } from './byte-block.js';
 import { FREQUENT_BYTES, FREQUENT_VALUES } from './frequent-key.js';
 import {
+  addCounts,
   REPEATED,
   REPEATED_HEADER_BYTES,
   type RecordStream,
@@ -114,7 +115,7 @@ export class Groups {
   /** Sums the key's remaining counts. */
   sum(): number {
     let sum = 0;
-    while (this.nextValue()) sum += this.valueCount;
+    while (this.nextValue()) sum = addCounts(sum, this.valueCount);
     return sum;
   }
 }

@@ -37,6 +37,16 @@ export const COUNT_BYTES_MAX = 16;
 /** The largest count that `map` may emit. A sum of counts may be larger. */
 export const COUNT_MAX = 2 ** 52 - 1;
 
+/** Throws if the sum would be rounded. Later counts could make a rounded sum look exact. */
+export function addCounts(a: number, b: number): number {
+  const sum = a + b;
+  if (Math.abs(sum) <= Number.MAX_SAFE_INTEGER) return sum;
+  throw new RangeError(
+    "a sum of combine = 'sum' has reached 2^53, beyond which numbers are not exact; emit smaller " +
+      'units, or emit strings and add them as BigInt in your own combine and reduce',
+  );
+}
+
 /**
  * A value that starts with this byte, which UTF-8 never uses, stands for several equal values.
  * Their number follows as a 16-bit little-endian integer, and then the value. The number is small,

@@ -13,6 +13,7 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import { IoError } from '../attempt-errors.js';
 import { allocateBlock, type ByteBlock, copy } from './byte-block.js';
 import {
+  addCounts,
   COUNT_BYTES_MAX,
   type RecordStream,
   readCount,
@@ -130,7 +131,7 @@ export class RunWriter extends SectionFile {
       const at = this.#writeKey(stream, buffer);
       let sum = 0;
       do {
-        sum += readCount(stream.block.bytes, stream.valueStart, stream.valueEnd);
+        sum = addCounts(sum, readCount(stream.block.bytes, stream.valueStart, stream.valueEnd));
         hasPair = stream.next();
       } while (hasPair && repeatsKey(stream));
       const end = writeCount(buffer.bytes, at + 1, sum);
