@@ -41,7 +41,8 @@ function wellFormed(text: string, hint = ''): string {
 
 export function checkedVersion(version: number): number {
   if (Number.isSafeInteger(version) && version >= 0) return version;
-  throw new ConclaveError('USAGE', `a version must be a non-negative integer, not ${version}`);
+  const given = typeof version === 'string' ? `the string '${version}'` : version;
+  throw new ConclaveError('USAGE', `a version must be a non-negative integer, not ${given}`);
 }
 
 /** Validates a TTL and converts it to whole microseconds. */

@@ -211,8 +211,9 @@ export class MachineInstance {
       return { reason: 'threw', error, isReported: true };
     }
     if (!isStrict || this.#stepper?.hasTakenTransition) return undefined;
-    const state = `in the state '${leavesOf(this.snapshot.value).join(', ')}'`;
-    const message = `'${this.name}' takes no transition for '${type}' ${state}`;
+    const leaves = leavesOf(this.snapshot.value).join(', ');
+    const state = leaves === '' ? '' : ` in the state '${leaves}'`;
+    const message = `'${this.name}' takes no transition for '${type}'${state}`;
     return { reason: 'ignored', error: new ConclaveError('EVENT_IGNORED', message) };
   }
 
