@@ -7,6 +7,13 @@
 /** Each layer of src/ imports only the layers before it. The entry points come last. */
 const LAYERS = ['runtime', 'store', 'services', 'tools'];
 
+/** A system's search loads none of this. `test/tools/cli/imports.test.ts` follows every chain. */
+const NOT_IN_A_SEARCH = [
+  '^src/tools/(scenarios|sim-api|labs|durable-sim)/',
+  '^src/(store|services/(durable|kv|redis))/',
+  '^(machines|actors)/durable/',
+];
+
 module.exports = {
   forbidden: [
     {
@@ -61,6 +68,26 @@ module.exports = {
       from: { path: `^src/${layer}/` },
       to: { path: '^src/', pathNot: `^src/(${LAYERS.slice(0, at + 1).join('|')})/` },
     })),
+    {
+      name: 'the-simulator-does-not-import-scenarios',
+      comment: "Scenarios import the simulator's kernel, and so does the search of a system.",
+      severity: 'error',
+      from: { path: '^src/tools/(sim|system-sim|system-test)/' },
+      to: { path: NOT_IN_A_SEARCH, dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'a-search-loads-only-what-it-runs',
+      comment: 'Put the code into sim-built-in.ts or sim-module-kinds.ts, which load on demand.',
+      severity: 'error',
+      from: {
+        path: '^src/tools/cli/(sim-|seed-|run-seed)',
+        pathNot: '/sim-(built-in|bugs|coverage|explain|module-kinds|worker)',
+      },
+      to: {
+        path: [...NOT_IN_A_SEARCH, '^src/tools/cli/sim-(built-in|bugs|coverage|module-kinds)'],
+        dependencyTypesNot: ['type-only', 'dynamic-import'],
+      },
+    },
     {
       name: 'no-orphans',
       comment: 'A module that nothing imports and that imports nothing is dead.',

@@ -1,23 +1,27 @@
 /**
- * Builds the bundles: for the main thread of a server or of a MapReduce job, for the threads of
- * built-in actors and of a user's system, for the attempts of built-in MapReduce apps, and for the
- * live visualizer. `bundle.ts` explains when they are used. `npm run build` runs this script after
- * the compiler.
+ * Builds the bundles: for the main thread of some commands, for the threads of built-in actors, for
+ * running and searching a user's system, for MapReduce attempts, and for the live visualizer.
+ * `bundle.ts` explains when they are used. `npm run build` runs this script after the compiler.
  *
- * Bundles shorten the startup. A bundle has its own copy of every class, so actors that load a
- * user's module are not bundled; `makeSystemBundle` is the exception. The actors' bundle is split
- * into chunks, and a thread loads only the chunks of its own actors.
+ * Bundles shorten the startup. Those of the CLI and the actors are split into chunks, so that a
+ * thread loads only the code of its own command or actors.
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { BUNDLED_ACTORS, SYSTEM_THREAD } from '../dist/src/runtime/platform/bundle.js';
+import {
+  BUNDLED_ACTORS,
+  BUNDLED_COMMANDS,
+  SYSTEM_THREAD,
+} from '../dist/src/runtime/platform/bundle.js';
 import { bundleWithNotices, staticImportsOf } from './bundler.mjs';
 import { bundleInChunks } from './chunks.mjs';
 
 const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
 const OUT = join(DIST, 'bundles');
 
+/** These modules of the loader import the TypeScript compiler, which no bundle includes. */
+const COMPILER = /\/(diagnosis|sources|typescript)\.js$/;
 /** Matches `import.meta.url`, except inside a string such as an error message. */
 const IMPORT_META_URL = /(?<!"[^"\n]*)import\.meta\.url/g;
 
@@ -37,12 +41,12 @@ function urlInCommonJs(place) {
   return `require('node:url').pathToFileURL(require('node:path').join(__dirname, ${place})).href`;
 }
 
-/** Keeps dynamic imports out of the bundle, except for those that match `inside`. */
-const externalLazyImports = (inside) => ({
+/** Keeps dynamic imports out of the bundle, except for those that `isInside` accepts. */
+const externalLazyImports = (isInside) => ({
   name: 'lazy',
   setup({ onResolve }) {
     onResolve({ filter: /^\./ }, ({ kind, path, importer }) => {
-      if (kind !== 'dynamic-import' || inside.test(path)) return undefined;
+      if (kind !== 'dynamic-import' || isInside(path, importer)) return undefined;
       const file = relative(OUT, join(dirname(importer), path));
       return { path: file.replaceAll('\\', '/'), external: true };
     });
@@ -66,7 +70,7 @@ function optionsOf(name, contents, plugins = []) {
     sourcesContent: false,
     // Piscina starts its threads from a file in its own package. `thread-modules.js` is never
     // loaded, and UTF-8 does not need the large tables of `encoding.js`.
-    external: ['piscina', './thread-modules.js', './system.mjs', '@exodus/bytes/encoding.js'],
+    external: ['piscina', './thread-modules.js', `./${name}.mjs`, '@exodus/bytes/encoding.js'],
     plugins: [...plugins, importMetaUrl(urlInCommonJs)],
   };
 }
@@ -103,8 +107,18 @@ function makeActorBundle() {
     export default (boot) => runThread(boot, async (url) => UserModule.of((await load(url)).actor));
   `;
   // These actors load no user code, and thus need no compiler.
-  const withoutCompiler = externalLazyImports(/^(?!\.\/(sources|typescript)\.js$)/);
+  const withoutCompiler = externalLazyImports((path) => !COMPILER.test(path));
   return bundleInChunks(optionsOf('actors', entry, [withThreadCode, withoutCompiler]));
+}
+
+/** `enter.ts` starts the other commands without this bundle. */
+function makeCliBundle() {
+  const isInside = (path, importer) =>
+    /\bcommands(\.js$|[\\/])/.test(relative(DIST, importer))
+      ? BUNDLED_COMMANDS.some((it) => path.startsWith(`./${it}-`))
+      : !COMPILER.test(path) && path !== './exposition.js';
+  const entry = "export * from './tools/cli/run.js';";
+  return bundleInChunks(optionsOf('cli', entry, [externalLazyImports(isInside)]));
 }
 
 /** Keeps these files out of the bundle. */
@@ -124,48 +138,53 @@ const externalFiles = (files) => ({
  * and all modules of `conclave/system`, so that the thread has one copy of their classes and state.
  * Only an ES module can import those modules.
  */
-async function makeSystemBundle() {
+async function makeSystemBundle(name, entry, plugins = []) {
   const roots = [
     'services/system/index.js',
     'runtime/loader/load.js',
     'runtime/loader/compiled.js',
   ];
   const shared = await staticImportsOf(roots.map((it) => join(DIST, 'src', it)));
-  const entry = `
-    import runThread from './runtime/host/worker-entry.js';
-    import { UserModule } from './runtime/support/user-module.js';
-    import * as thread from './${SYSTEM_THREAD}';
-    export default (boot) => runThread(boot, async () => UserModule.of(thread));
-  `;
-  return bundleWithNotices({
-    ...optionsOf('system', entry),
+  const places = importMetaUrl((it) => `new URL(${it}, import.meta.url).href`);
+  const module = await bundleWithNotices({
+    ...optionsOf(name, entry),
     format: 'esm',
     outExtension: { '.js': '.mjs' },
     packages: 'external',
-    plugins: [externalFiles(shared), importMetaUrl((it) => `new URL(${it}, import.meta.url).href`)],
+    plugins: [externalFiles(shared), ...plugins, places],
   });
+  // `thread-entry.cts` explains why Piscina must not load an ES module itself.
+  const start = `export default async (task) => (await import('./${name}.mjs')).default(task);`;
+  return [...module, ...(await make(name, start))];
 }
+
+const SYSTEM_ENTRY = `
+  import runThread from './runtime/host/worker-entry.js';
+  import { UserModule } from './runtime/support/user-module.js';
+  import * as thread from './${SYSTEM_THREAD}';
+  export default (boot) => runThread(boot, async () => UserModule.of(thread));
+`;
 
 const bundles = await Promise.all([
   makeActorBundle(),
-  makeSystemBundle(),
-  // `thread-entry.cts` explains why Piscina must not load an ES module itself.
-  make('system', "export default async (boot) => (await import('./system.mjs')).default(boot);"),
-  make('serve', "export * from './tools/cli/run.js';", [
-    externalLazyImports(/(serve-run|mapreduce-(filter|job|task))\.js$/),
+  makeCliBundle(),
+  makeSystemBundle('system', SYSTEM_ENTRY),
+  makeSystemBundle('search', "export { default } from './tools/cli/sim-module.js';", [
+    externalLazyImports((path) => path !== './sim-module-kinds.js'),
   ]),
   make(
     'mapreduce-attempt',
     "export { default } from './services/mapreduce/attempt/attempt-worker.js';",
-    [externalLazyImports(/^$/)],
+    [externalLazyImports(() => false)],
   ),
+  make('mapreduce-process', "import './services/mapreduce/attempt/attempt-process.js';"),
   make('live', "import './tools/live/live-entry.cjs';"),
 ]);
 
 mkdirSync(OUT, { recursive: true });
 const obsolete = new Set(readdirSync(OUT));
-// The threads' entry points are replaced last, when all files that they load exist.
-const isEntry = ({ path }) => /^(actors|system)\.cjs$/.test(basename(path));
+// The entry points are replaced last, when all files that they load exist.
+const isEntry = ({ path }) => /^(actors|cli|search|system)\.cjs$/.test(basename(path));
 for (const { path, text } of bundles.flat().sort((a, b) => isEntry(a) - isEntry(b))) {
   // A running server may start a thread at any time, and must not load a partial file.
   writeFileSync(`${path}.tmp`, text);

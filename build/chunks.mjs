@@ -4,10 +4,12 @@
  * file therefore converts the imports and exports of each chunk, as esbuild prints them.
  * A converted import copies a value once, so bundled modules must not use `export let`.
  */
+import { isBuiltin } from 'node:module';
+import { Script } from 'node:vm';
 import { bundleWithNotices } from './bundler.mjs';
 
-/** This alias keeps a converted import as long as the original, so the source map stays valid. */
-const BANNER = '"use strict";const $use=require;';
+/** These aliases keep a converted import as long as the original, so the source map stays valid. */
+const BANNER = '"use strict";const $use=require,$load=async(path)=>$use(path);';
 const IMPORT =
   /\bimport(?:(\{[^}]*\}|(?:\*as)? [\w$]+ )from)?("(?:\.\/chunk-|node:|piscina)[^"]*")/g;
 const DYNAMIC_IMPORT = /import(?=\(\s*"\.\/[^"]+")/g;
@@ -17,7 +19,11 @@ const EXPORTS = /export\{([^}]*)\};$/m;
 const pureNodeModules = {
   name: 'pure-node-modules',
   setup({ onResolve }) {
-    onResolve({ filter: /^node:/ }, () => ({ external: true, sideEffects: false }));
+    onResolve({ filter: /^\w/ }, ({ path }) => {
+      if (!isBuiltin(path)) return undefined;
+      // Some packages omit the prefix, which `IMPORT` needs.
+      return { path: path.replace(/^(node:)?/, 'node:'), external: true, sideEffects: false };
+    });
   },
 };
 
@@ -28,7 +34,7 @@ function toCommonJs(code) {
       const pattern = names.replace('*as', '   ').replace(/(?<=[\w$]\s+)as(?=\s)/g, ' :');
       return `var${pattern}=$use(${path})`;
     })
-    .replace(DYNAMIC_IMPORT, '  $use')
+    .replace(DYNAMIC_IMPORT, ' $load')
     .replace(EXPORTS, (_, names) => {
       const properties = names.replace(/([\w$]+)\s+as\s+([\w$]+)/g, '$2:$1');
       // Piscina needs this mark to find the default export.
@@ -45,8 +51,11 @@ export async function bundleInChunks(options) {
     banner: { js: BANNER },
     plugins: [pureNodeModules, ...options.plugins],
   });
-  return files.map(({ path, text }) => ({
-    path,
-    text: path.endsWith('.map') ? text : toCommonJs(text),
-  }));
+  return files.map(({ path, text }) => {
+    if (path.endsWith('.map')) return { path, text };
+    const code = toCommonJs(text);
+    // An import that was not converted is a syntax error, and fails the build here.
+    new Script(code, { filename: path });
+    return { path, text: code };
+  });
 }

@@ -49,7 +49,7 @@ const SCRIPTS = [
   {
     name: 'bundles',
     inputs: /^(machines|actors|src|bench)\/(?!tools\/viz\/page\/)/,
-    outputs: ['dist/bundles/serve.cjs'],
+    outputs: ['dist/bundles/cli.cjs'],
   },
   { name: 'lua', inputs: /^src\//, outputs: ['dist/lua/lua5.1.wasm'] },
 ];

@@ -26,7 +26,7 @@ const OUTPUTS = {
   msgpackr: 'dist/actors/codec/msgpackr.cjs',
   'thread-modules': 'dist/thread-modules',
   page: 'dist/playground/index.html',
-  bundles: 'dist/bundles/serve.cjs',
+  bundles: 'dist/bundles/cli.cjs',
   lua: 'dist/lua/lua5.1.wasm',
   tap: 'dist/test/node_modules/tap/package.json',
 };

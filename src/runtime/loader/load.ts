@@ -30,7 +30,7 @@ export async function importOrCompile(url: string): Promise<UserModule> {
     const isRefused = error instanceof SyntaxError || /^ERR_/.test(codeOf(error) ?? '');
     if (path === undefined || !isRefused) throw error;
     // The module's own code can throw such errors too, for example from `JSON.parse`.
-    const { isThrownByModule } = await import('./diagnosis.js');
+    const { isThrownByModule } = await import('./frames.js');
     if (isThrownByModule(String(Object(error).stack))) throw error;
     return compileAfterFailure(path, error);
   }

@@ -3,10 +3,12 @@
  * count. The hashes depend only on the contents of the files, so a project can move. Data
  * directories store them, so the method must not change.
  */
+
 import { createHash } from 'node:crypto';
 import { readFileSync, realpathSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
 import { localPath } from '../support/user-module.js';
+import { isConclave, isLibrary } from './frames.js';
 
 /** Plain data, which another thread can pass to `hasChanged`. All hashes are SHA-256, in hex. */
 export interface ModuleHash {
@@ -49,7 +51,7 @@ export async function hasChanged({ url, module, imports, files }: ModuleHash): P
 }
 
 async function importedFiles(entry: string): Promise<string[]> {
-  const { isConclave, isLibrary, sourcesOf } = await import('./sources.js');
+  const { sourcesOf } = await import('./sources.js');
   const isOwn = (path: string, importer: string, specifier: string): boolean => {
     if (!isLibrary(path)) return true;
     // The user's project may itself be installed as a package.

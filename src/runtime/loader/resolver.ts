@@ -6,7 +6,7 @@ import { createRequire, isBuiltin } from 'node:module';
 import { dirname } from 'node:path';
 import type { NapiResolveOptions, ResolverFactory } from 'oxc-resolver';
 import { localPath } from '../support/user-module.js';
-import { isLibrary } from './sources.js';
+import { isLibrary } from './frames.js';
 import { jitiFor } from './typescript.js';
 
 const OPTIONS: NapiResolveOptions = {

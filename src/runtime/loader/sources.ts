@@ -2,17 +2,15 @@
 
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import type { Jiti } from 'jiti';
 import { codeOf } from '../support/errors.js';
 import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.js';
 import { ASSET } from './assets.js';
+import { isLibrary } from './frames.js';
 import type { SyntaxNode, SyntaxPath } from './syntax.js';
 import { jitiFor } from './typescript.js';
-
-// The inner URL keeps bundlers from resolving the folder as a module.
-const CONCLAVE_ROOT = fileURLToPath(new URL('../../../', new URL(import.meta.url)));
 
 const TEXT_FILE = /\.([cm]?[jt]sx?|json)$/;
 const MAY_BE_COMMONJS = /\.c?[jt]s$/;
@@ -30,16 +28,6 @@ export interface SourceFile {
   readonly unresolved: { readonly line: number; resolve(): string | undefined }[];
   syntaxErrorLine?: number;
   importsAsset?: true;
-}
-
-/** Whether a file is a part of Conclave's own code. */
-export function isConclave(path: string): boolean {
-  return path.startsWith(CONCLAVE_ROOT);
-}
-
-/** Whether a file belongs to an installed package or to Conclave. */
-export function isLibrary(path: string): boolean {
-  return isConclave(path) || /[\\/]node_modules[\\/]/.test(path);
 }
 
 /**

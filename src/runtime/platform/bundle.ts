@@ -1,8 +1,8 @@
 /**
  * Locates the bundles that `build/bundles.mjs` makes. A bundle replaces the 100 to 200 modules that
  * a thread would otherwise resolve, read and link. A bundle has its own copy of every class, so a
- * thread can use one only if it loads no user code. The bundle for the threads of a system is the
- * exception, because it leaves out the modules of `conclave/system`.
+ * thread can use one only if it shares no classes with user code. A MapReduce app needs none, and
+ * the bundles that run or search a system leave out the modules of `conclave/system`.
  */
 import { existsSync } from 'node:fs';
 
@@ -26,6 +26,12 @@ export const BUNDLED_ACTORS: readonly string[] = [
   'services/redis/redis-replica.js',
   'store/replicas/thread/controller-replica.js',
 ];
+
+/**
+ * The commands in the bundle of the CLI, each with its code in the files `tools/cli/COMMAND-*.ts`.
+ * Their main threads share no classes with a user's module.
+ */
+export const BUNDLED_COMMANDS: readonly string[] = ['admin', 'kv', 'mapreduce', 'serve', 'sim'];
 
 /** The module that runs the actors of `startSystem`. */
 export const SYSTEM_THREAD = 'services/system/thread.js';

@@ -44,14 +44,10 @@ export type { ContactOptions } from './entries/contact-monitor.js';
 export type { Entry, KeyListOptions, ReadValue, ValueOptions } from './entries/listing.js';
 export type { Change, WatchOptions } from './entries/watcher.js';
 export type { ClaimOptions, KeepAliveOptions, KeptKey } from './kept-key.js';
+export type { KvStore } from './kv-store.js';
 export type { AcquireOptions, HeldLock, Lock, RenewingLock } from './lock.js';
 export { type KvServer, type KvServerOptions, startKvServer } from './start-kv-server.js';
-export {
-  connectStore,
-  type KvStore,
-  type StoreOptions,
-  startStore,
-} from './start-store.js';
+export { connectStore, type StoreOptions, startStore } from './start-store.js';
 export type {
   AtomicOptions,
   EntryOptions,

@@ -7,7 +7,7 @@ import type { Value } from '../../services/kv/arguments.js';
 import type { Clerk } from '../../services/kv/clerk.js';
 import { ON_SILENCE } from '../../services/kv/entries/contact-monitor.js';
 import { KV_CONTENT } from '../../services/kv/kv-content.js';
-import { KvStore } from '../../services/kv/start-store.js';
+import { KvStore } from '../../services/kv/kv-store.js';
 import { checkUsage, connectClient } from './client-command.js';
 import type { ExitCode } from './command.js';
 import type { KvInvocation } from './commands/kv.js';

@@ -34,6 +34,11 @@ export function crashedRun(
   return { seed, scenario, nodes, ...nothing, failure };
 }
 
+/** The value of `--bug` that tries every injected bug in turn. */
+export const ALL_BUGS = 'all';
+/** Every injected bug must be caught within these seeds. */
+export const BUG_SEEDS = { first: 1, last: 200 } as const;
+
 export interface SeedPlan {
   readonly first: number;
   /** The last seed, inclusive. */

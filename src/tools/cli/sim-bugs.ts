@@ -3,8 +3,9 @@
  * invariant fails. A bug that is never caught shows a gap in the checkers.
  */
 
+import { SCENARIOS } from '../scenarios/index.js';
+import type { Scenario } from '../sim/index.js';
 import type { RunSize } from '../sim/shrink.js';
-import { SCENARIOS, type Scenario } from '../sim-api/index.js';
 import type { ExitCode, Invocation } from './command.js';
 import type { SeedRange } from './commands/sim.js';
 import type { Output } from './output.js';
@@ -14,9 +15,6 @@ import type { SeedPool } from './seed-pool.js';
 import { runSeeds } from './seed-runs.js';
 import { sizeText } from './sim-story.js';
 import { renderTable } from './table.js';
-
-/** Every injected bug must be caught within these seeds. */
-export const BUG_SEEDS: SeedRange = { first: 1, last: 200 };
 
 export interface BugResult {
   readonly scenario: string;

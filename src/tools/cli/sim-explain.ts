@@ -6,7 +6,7 @@ import { INVARIANTS, type Invariant, invariantIdOf } from '../sim/invariants.js'
 import type { ExitCode } from './command.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
-import { BUG_SEEDS } from './sim-bugs.js';
+import { BUG_SEEDS } from './seed-runs.js';
 
 /** The width of the column with a fault's code. */
 const CODE_COLUMNS = 5;

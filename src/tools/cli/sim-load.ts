@@ -1,8 +1,7 @@
 /** Loads a user's system on a thread of `conclave sim`, with simulated clocks and randomness. */
 import { relative } from 'node:path';
-import { framesOf } from '../../runtime/loader/diagnosis.js';
+import { framesOf, isConclave, isLibrary } from '../../runtime/loader/frames.js';
 import { loadModule } from '../../runtime/loader/load.js';
-import { isConclave, isLibrary } from '../../runtime/loader/sources.js';
 import { redirectBuiltIns } from '../../runtime/support/node-globals.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { type LoadInput, loadSimulated } from '../system-sim/clock.js';

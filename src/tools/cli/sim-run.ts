@@ -5,12 +5,12 @@ import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:
 import { dirname, join, parse } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { inspectModule } from '../../runtime/loader/inspect.js';
+import { bundle } from '../../runtime/platform/bundle.js';
 import { isPlainFile } from '../../runtime/storage/files/plain-file.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { MODULE_FILE } from '../../runtime/support/user-module.js';
 import { TraceHash } from '../../runtime/trace/hash.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
-import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim-api/index.js';
 import { ACTIVE_RUNS, type Counters } from '../system-sim/coverage.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
@@ -25,9 +25,9 @@ import { originOf } from './proof/origin.js';
 import { formatCount, formatDuration, plural } from './quantities.js';
 import type { SeedOutcome, SeedTask } from './run-seed.js';
 import { SeedPool } from './seed-pool.js';
-import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
-import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
-import { SimCoverage } from './sim-coverage.js';
+import { ALL_BUGS, BUG_SEEDS, runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
+import type * as BuiltIn from './sim-built-in.js';
+import type { SimCoverage } from './sim-coverage.js';
 import { checkExhaustiveOptions, ExhaustivePhase } from './sim-exhaustive.js';
 import type { Inspection } from './sim-module.js';
 import { printStory, replayCommand, type Spelling, storyReport, storyWidth } from './sim-story.js';
@@ -43,9 +43,6 @@ import {
   summaryOf,
 } from './sim-system.js';
 
-/** The value of `--bug` that tries every injected bug in turn. */
-const ALL_BUGS = 'all';
-
 const RANDOM_SEED_MAX = 2 ** 32;
 /** A run of at least this many seeds is expected to reach every rare state. */
 const SEEDS_TO_REACH_ALL = 1000;
@@ -54,7 +51,7 @@ const EXIT_MESSAGE = 'the module called process.exit($1) during a run; throw an 
 export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const invocation = { ...given, values: { ...given.values } };
   const { values, output, signal } = invocation;
-  if (values.list) return list(output);
+  if (values.list) return (await import('./sim-built-in.js')).listScenarios(output);
   checkShrinking(values);
   const streams = [values.trace, values.history].map((file) => output.reserve(file));
   const [module] = invocation.operands;
@@ -65,7 +62,8 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const isDefaultSearch =
     search !== undefined && (values.seed ?? values.seeds ?? values.from) === undefined;
   if (search !== undefined) Object.assign(values, searchDefaults(invocation));
-  const scenario = module ?? scenarioFor(values);
+  const builtIn = module === undefined ? await import('./sim-built-in.js') : undefined;
+  const scenario = builtIn?.scenarioFor(values) ?? (module as string);
   const isAllBugs = values.bug === ALL_BUGS;
   const range = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
   const isOneRun = values.path !== undefined || (range.first === range.last && !isAllBugs);
@@ -73,17 +71,13 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   if (values.coverage && isAllBugs) {
     throw usage('--coverage cannot be combined with --bug all; pass only one of them');
   }
-  const run = new SimRun(
-    scenario,
-    range,
-    invocation,
-    search && { ...search, isDefault: isDefaultSearch },
-  );
-  const builtIn = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
-  const worker = module === undefined ? builtIn : './sim-module.js';
+  const run = new SimRun(scenario, range, invocation, {
+    builtIn,
+    search: search && { ...search, isDefault: isDefaultSearch },
+  });
   const { jobs, shrink } = values;
   const watchdog = search && new LoopWatchdog((message) => output.warn(message));
-  const pool = new SeedPool({ worker: new URL(worker, import.meta.url), jobs, signal, watchdog });
+  const pool = new SeedPool({ worker: workerOf(invocation, search), jobs, signal, watchdog });
   const files = { isTraced: values.trace !== undefined, hasHistory: values.history !== undefined };
   const runSeed = (seed: number) => pool.run({ ...run.task, ...files, seed });
   const hasSeeds = !values.exhaustive && values.path === undefined;
@@ -93,8 +87,9 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const startedMs = performance.now();
   let wallSeconds: number;
   try {
-    if (isAllBugs) {
-      return printBugs(await tryAllBugs({ ...run.task, range, shrink }, pool, invocation), output);
+    if (builtIn !== undefined && isAllBugs) {
+      const plan = { ...run.task, range, shrink };
+      return builtIn.printBugs(await builtIn.tryAllBugs(plan, pool, invocation), output);
     }
     const isDone = (): boolean => shrink && run.hasFailed;
     if (hasSeeds) await runSeeds({ ...range, jobs, signal, isDone }, runSeed, (it) => run.add(it));
@@ -114,6 +109,13 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const code = run.finish(wallSeconds);
   if (code === 0 && scope !== undefined) output.print(hanging('', scope, output.columns));
   return code;
+}
+
+/** Returns the module that the threads run. A search starts several, so a system has a bundle. */
+function workerOf({ operands, values }: SimInvocation, search: SystemSearch | undefined): URL {
+  const builtIn = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
+  const worker = operands.length === 0 ? builtIn : './sim-module.js';
+  return new URL((search && bundle('search')) ?? worker, import.meta.url);
 }
 
 /** Loads a user's module before the first seed, so that a mistake in it is reported once. */
@@ -159,6 +161,8 @@ class SimRun {
   /** Only the default search of a system has this second phase. */
   phase: ExhaustivePhase | undefined;
   readonly #spelling: Spelling;
+  /** Undefined for a user's module. */
+  readonly #builtIn: typeof BuiltIn | undefined;
   readonly #search: Search | undefined;
   readonly #range: SeedRange;
   readonly #values: SimValues;
@@ -182,8 +186,9 @@ class SimRun {
     scenario: string,
     range: SeedRange,
     { values, output, operands }: SimInvocation,
-    search?: Search,
+    { builtIn, search }: { builtIn: typeof BuiltIn | undefined; search: Search | undefined },
   ) {
+    this.#builtIn = builtIn;
     this.#search = search;
     const { nodes, bug, keep, variant, from } = values;
     const durationMicros = Math.round(values.durationSeconds * 1_000_000);
@@ -194,7 +199,7 @@ class SimRun {
     this.#range = range;
     this.#values = values;
     this.#output = output;
-    this.#coverage = values.coverage ? new SimCoverage() : undefined;
+    this.#coverage = builtIn && values.coverage ? new builtIn.SimCoverage() : undefined;
   }
 
   add(outcome: SeedOutcome): void {
@@ -328,8 +333,8 @@ class SimRun {
     // be compared with the result of `simulate()`.
     const only = seeds === 1 ? this.#last : undefined;
     const traceHash = only?.traceHash ?? this.#hash.digest();
-    const ran = SCENARIOS.filter(({ name }) => runs.some(({ scenario }) => scenario === name));
-    const rareStates = bug === undefined ? ran.flatMap((it) => it.rareStates ?? []) : [];
+    const ran = runs.map(({ scenario }) => scenario);
+    const rareStates = bug === undefined ? (this.#builtIn?.rareStatesOf(ran) ?? []) : [];
     // The summary reports the activity, as `isIdle`.
     const { [ACTIVE_RUNS]: _, ...counters } = this.#totals.counters(rareStates);
     const firstSeed = this.#range.first;
@@ -439,20 +444,6 @@ interface Failure extends Required<Failed> {
   readonly says?: string;
 }
 
-/**
- * Returns the scenario to run. With an injected bug, `swarm` resolves to the scenario that defines
- * the bug. Throws `USAGE` for an unknown scenario or bug.
- */
-function scenarioFor({ scenario, bug }: SimValues): string {
-  if (scenario !== 'swarm') findScenario(scenario);
-  if (bug === undefined || bug === ALL_BUGS) return scenario;
-  const candidates = scenario === 'swarm' ? SCENARIOS : [findScenario(scenario)];
-  const owner = candidates.find(({ bugs }) => Object.hasOwn(bugs, bug));
-  if (owner !== undefined) return owner.name;
-  const known = candidates.flatMap(({ bugs }) => Object.keys(bugs)).join(', ') || 'none';
-  throw usage(`unknown bug '${bug}'; the available bugs are: ${known}`);
-}
-
 function rangeOf(values: SimValues, output: Output, usual?: SeedRange): SeedRange {
   const { seed, seeds } = values;
   if (seed !== undefined && seeds !== undefined) {
@@ -555,24 +546,6 @@ function checkShrinking({
   if ((keep ?? variant) !== undefined && (seed === undefined || bug === ALL_BUGS)) {
     throw usage('--keep and --variant replay one run; pass its --seed, and at most one bug');
   }
-}
-
-function list(output: Output): ExitCode {
-  const describe = ({ name, description, bugs }: Scenario) => ({ name, description, bugs });
-  const all = [...SCENARIOS, ...LABS];
-  output.report({ scenarios: all.map(describe) });
-  const names = [...all.map(({ name }) => name), 'swarm'];
-  const indent = Math.max(...names.map((name) => name.length)) + 2;
-  const row = (head: string, text: string): void => {
-    output.print(hanging(head.padEnd(indent), text, output.columns));
-  };
-  row('swarm', 'Picks a scenario at random for each seed.');
-  for (const { name, description, bugs } of all) {
-    row(name, description);
-    if (LABS.some((lab) => lab.name === name)) continue;
-    for (const [bug, text] of Object.entries(bugs)) row('', `--bug ${bug}: ${text}`);
-  }
-  return 0;
 }
 
 /** A durable workflow can pass its checks only because the simulated operator has repaired it. */

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { PAGE, pageWithTrace } from '../live/page-file.js';
 import type { RunSize } from '../sim/shrink.js';
 import { fitted, LINE_CHARS } from '../sim/story/diagram.js';
-import { toHash } from '../viz/model/share.js';
+import { toHash } from '../viz/model/run-hash.js';
 import type { Output } from './output.js';
 import { formatDuration, plural } from './quantities.js';
 import type { Explanation, SeedTask } from './run-seed.js';

@@ -3,7 +3,7 @@ import { relative } from 'node:path';
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import type { Address } from '../../../actors/ports.js';
-import { firstUserFrame } from '../../runtime/loader/diagnosis.js';
+import { firstUserFrame } from '../../runtime/loader/frames.js';
 import { ConclaveError, type ErrorCode, messageOf } from '../../runtime/support/errors.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { CREATION } from '../../services/system/instance.js';

@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { t as file, type Test } from 'tap';
 import { recover } from '../../../src/entry/lazy.js';
 import { directoryNameOf } from '../../../src/runtime/storage/directory/data-directory.js';
-import { KvStore } from '../../../src/services/kv/start-store.js';
+import { KvStore } from '../../../src/services/kv/kv-store.js';
 import { type OpenStoreOptions, openStore } from '../../../src/store/store.js';
 import { localAccess } from '../../../src/store/store-access.js';
 import { Telemetry } from '../../../src/store/telemetry/telemetry.js';

@@ -5,7 +5,7 @@ import { BroadcastChannel } from 'node:worker_threads';
 import { t as file, type Test, test } from 'tap';
 import { startReplicated } from '../../../src/entry/lazy.js';
 import type { Network } from '../../../src/runtime/router/network.js';
-import { KvStore } from '../../../src/services/kv/start-store.js';
+import { KvStore } from '../../../src/services/kv/kv-store.js';
 import { openStore } from '../../../src/store/store.js';
 import { localAccess } from '../../../src/store/store-access.js';
 import { STALL_CHANNEL } from '../../fixtures/stalling-machine.js';

@@ -5,7 +5,7 @@ import { Durable } from '../../../src/services/durable/api/start-durable.js';
 import { DURABLE_CONTENT } from '../../../src/services/durable/durable-content.js';
 import { settingsOf } from '../../../src/services/durable/options.js';
 import { KV_CONTENT } from '../../../src/services/kv/kv-content.js';
-import { KvStore } from '../../../src/services/kv/start-store.js';
+import { KvStore } from '../../../src/services/kv/kv-store.js';
 import { CALL_BYTES_MAX, CALLS_MAX } from '../../../src/store/remote/client-protocol.js';
 import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { type Handshake, ServerConnection } from '../../../src/store/remote/server-connection.js';

@@ -1,6 +1,6 @@
 import { t as file, test } from 'tap';
 import type { ActorSystem } from '../../../src/runtime/system/actor-system.js';
-import { KvStore } from '../../../src/services/kv/start-store.js';
+import { KvStore } from '../../../src/services/kv/kv-store.js';
 import { openStore } from '../../../src/store/store.js';
 import { localAccess } from '../../../src/store/store-access.js';
 

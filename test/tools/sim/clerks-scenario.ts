@@ -3,7 +3,7 @@
 import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { performance, sleep } from '../../../src/runtime/support/timers.js';
 import type { Clerk } from '../../../src/services/kv/clerk.js';
-import { KvStore } from '../../../src/services/kv/start-store.js';
+import { KvStore } from '../../../src/services/kv/kv-store.js';
 import type { ClientMachine } from '../../../src/tools/scenarios/remote/client-machine.js';
 import { RemoteCluster } from '../../../src/tools/scenarios/remote/cluster.js';
 import { randomRemotePlan, SECOND } from '../../../src/tools/scenarios/remote/plan.js';

@@ -15,7 +15,8 @@ import {
   runElection,
 } from '../../../src/tools/viz/model/election-curve.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
-import { fromHash, type SharedRun } from '../../../src/tools/viz/model/share.js';
+import type { SharedRun } from '../../../src/tools/viz/model/run-hash.js';
+import { fromHash } from '../../../src/tools/viz/model/share.js';
 
 const PAPER = paperExperiment();
 const END = { step: 0, at: 0 };

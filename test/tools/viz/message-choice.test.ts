@@ -3,7 +3,8 @@ import { type Test, test } from 'tap';
 import { replayTrace } from '../../../src/tools/sim-api/index.js';
 import { nextMessage, seekInFlight } from '../../../src/tools/viz/model/message-choice.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
-import { fromHash, toHash } from '../../../src/tools/viz/model/share.js';
+import { toHash } from '../../../src/tools/viz/model/run-hash.js';
+import { fromHash } from '../../../src/tools/viz/model/share.js';
 import { lab, timeOut } from '../../../src/tools/viz/stories/phrases.js';
 
 const SECOND = 1_000_000;

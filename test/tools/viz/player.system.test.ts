@@ -2,7 +2,8 @@ import { test } from 'tap';
 import { simulate } from '../../../src/tools/sim-api/index.js';
 import { Player, type Setup } from '../../../src/tools/viz/model/player.js';
 import { raftNodeOf } from '../../../src/tools/viz/model/raft-node.js';
-import { fromHash, toHash } from '../../../src/tools/viz/model/share.js';
+import { toHash } from '../../../src/tools/viz/model/run-hash.js';
+import { fromHash } from '../../../src/tools/viz/model/share.js';
 
 const LAB: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
 const SECOND = 1_000_000;

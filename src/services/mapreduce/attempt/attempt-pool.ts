@@ -63,7 +63,7 @@ export class AttemptPool implements AttemptRunner {
       this.#heapMebibytes = heap;
       void this.close();
     }
-    const pool = this.#open(attempt);
+    const pool = this.#open();
     const { port1, port2 } = new MessageChannel();
     const closed = closeOf(port1);
     const controller = new AbortController();
@@ -91,13 +91,11 @@ export class AttemptPool implements AttemptRunner {
     await pool?.destroy();
   }
 
-  /** A pool runs either built-in apps or modules, so its first attempt can choose the entry. */
-  #open({ job }: TaskAttempt): Pool {
+  #open(): Pool {
     if (this.#pool !== undefined) return this.#pool;
-    const bundled = job.app.type === 'builtin' ? bundle('mapreduce-attempt') : undefined;
     const pool: Pool = new TaskPool({
       what: 'a thread for the app',
-      filename: bundled ?? new URL('./attempt-entry.cjs', import.meta.url).href,
+      filename: bundle('mapreduce-attempt') ?? new URL('./attempt-entry.cjs', import.meta.url).href,
       maxThreads: 1,
       concurrentTasksPerWorker: 1,
       idleTimeout: IDLE_MILLIS,

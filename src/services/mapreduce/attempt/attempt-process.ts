@@ -52,7 +52,7 @@ async function handle({ attempt }: ProcessRequest): Promise<WorkerReply> {
   report();
   if (reply.type !== 'failed') return reply;
   const { failure } = reply;
-  const message = await withUserLine(failure.message, failure.stack);
+  const message = withUserLine(failure.message, failure.stack);
   return { ...reply, failure: { ...failure, message } };
 }
 

@@ -11,6 +11,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { TaskAttempt } from '../../../../actors/mapreduce/tasks-port.js';
 import type { AttemptFailure } from '../../../../machines/mapreduce/job-spec.js';
+import { bundle } from '../../../runtime/platform/bundle.js';
 import { signalBehind } from '../../../runtime/platform/system.js';
 import { startFailure } from '../../../runtime/support/start-failure.js';
 import { clearTimeout, setTimeout } from '../../../runtime/support/timers.js';
@@ -77,8 +78,9 @@ class AttemptProcess {
   isDead = false;
 
   constructor(env: JobEnvironment) {
+    const entry = new URL(bundle('mapreduce-process') ?? './attempt-process.js', import.meta.url);
     // Pass no other flags of the parent, because --eval or --inspect would apply to the child.
-    this.#child = fork(new URL('./attempt-process.js', import.meta.url), [], {
+    this.#child = fork(entry, [], {
       env,
       execArgv: typescriptFlags(),
       serialization: 'advanced',

@@ -192,7 +192,7 @@ async function callApp<T>({ name }: App, call: () => T | Promise<T>): Promise<T>
   } catch (cause) {
     if (cause instanceof ConclaveError) throw cause;
     const { message, stack } = failureOf(cause);
-    throw new ConclaveError('APP', `${name} failed: ${await withUserLine(message, stack)}`, {
+    throw new ConclaveError('APP', `${name} failed: ${withUserLine(message, stack)}`, {
       cause,
     });
   }

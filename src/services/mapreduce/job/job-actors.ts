@@ -13,7 +13,7 @@ import { ActorSystem } from '../../../runtime/system/actor-system.js';
 import type { JobEnvironment } from '../job-environment.js';
 import type { JobControl, MapReduceOptions } from '../options.js';
 import type { WorkerInput } from './mr-worker.js';
-import { ReplicatedCoordinator } from './replicated-coordinator.js';
+import type { ReplicatedCoordinator } from './replicated-coordinator.js';
 
 const COORDINATOR = 'mr-coordinator';
 const CLIENT = 'mr-client';
@@ -106,6 +106,8 @@ export class JobActors implements JobControl {
 
   async #replicate(input: CoordinatorInput): Promise<void> {
     const proxy = this.system.endpoint(COORDINATOR);
+    // Only this option needs Raft and the store.
+    const { ReplicatedCoordinator } = await import('./replicated-coordinator.js');
     this.#replicated = await ReplicatedCoordinator.start(proxy, input, (event) => {
       if (event.type === 'exited' && !this.#isClosing) this.#replicaExited(event);
     });

@@ -11,7 +11,7 @@ import { CODE_ERROR } from '../../labs/own/misuse.js';
 import { PAGE } from '../../live/page-file.js';
 import { invariantName } from '../../sim/invariants.js';
 import { type Scenario, simulate, type Violation } from '../../sim-api/index.js';
-import { toHash } from '../../viz/model/share.js';
+import { toHash } from '../../viz/model/run-hash.js';
 
 export interface RunOptions {
   readonly seed: number;

@@ -4,8 +4,8 @@ import { INVARIANTS } from '../../sim/invariants.js';
 import { byFolder, describeTransition, placeOf } from '../coverage-text.js';
 import { hanging } from '../hanging.js';
 import { formatCount, formatDuration, plural } from '../quantities.js';
-import { type ScenarioRuns, sumOfRuns } from '../seed-runs.js';
-import { BUG_SEEDS, type BugResult } from '../sim-bugs.js';
+import { BUG_SEEDS, type ScenarioRuns, sumOfRuns } from '../seed-runs.js';
+import type { BugResult } from '../sim-bugs.js';
 import type { Batch, Draw, Evidence, Mutants } from './evidence.js';
 
 const COLUMNS = 100;

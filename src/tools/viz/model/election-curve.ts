@@ -5,7 +5,7 @@ import { GIVE_UP_MESSAGES } from '../../scenarios/raft/election-trial.js';
 import { SimulationSession } from '../../sim-api/index.js';
 import { PAPER_NODES, PAPER_RANGES, type PaperResults, RECOMMENDED } from './paper-elections.js';
 import type { Setup } from './player.js';
-import { toHash } from './share.js';
+import { toHash } from './run-hash.js';
 
 export const ELECTIONS = 1000;
 /** An experiment stops if none of this many first elections finishes. */

@@ -1,34 +1,12 @@
-/** Encodes a run in a URL fragment: scenario, seed, settings and the user's actions. */
+/** Parses the URL fragment of a run: scenario, seed, settings and the user's actions. */
 
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { type DrivenRun, readDriven } from '../../sim/index.js';
-import type { Setup } from './player.js';
+import type { SharedRun } from './run-hash.js';
 import { scenarioOf } from './scenarios.js';
-
-export interface SharedRun {
-  readonly setup: Setup;
-  readonly driven: DrivenRun | undefined;
-}
 
 const SEED = /^\d{1,19}$/;
 const HASH_CHARS = 200_000;
-
-/** Returns the fragment without the leading `#`. */
-export function toHash({ setup, driven }: SharedRun): string {
-  const { scenario, seed, nodes, bug, settings, isCalm = false } = setup;
-  const parts = new URLSearchParams({ scenario, seed: String(seed) });
-  if (nodes !== undefined) parts.set('nodes', String(nodes));
-  if (!isCalm) parts.set('faults', 'on');
-  if (bug !== undefined) parts.set('bug', bug);
-  if (settings !== undefined && Object.keys(settings).length > 0) {
-    parts.set('settings', JSON.stringify(settings));
-  }
-  if (setup.keep !== undefined) parts.set('keep', setup.keep);
-  if (setup.variant) parts.set('variant', String(setup.variant));
-  if (setup.durationMicros !== undefined) parts.set('duration', String(setup.durationMicros));
-  if (driven !== undefined) parts.set('run', JSON.stringify(driven));
-  return parts.toString().replaceAll('%2F', '/');
-}
 
 /**
  * Parses a fragment. Returns undefined if it names no scenario. Links are untrusted input, so

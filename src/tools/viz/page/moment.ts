@@ -5,8 +5,8 @@ import {
   memberOf,
 } from '../../../services/system/messaging/addresses.js';
 import { outcomeOf } from '../model/election-curve.js';
+import { toHash } from '../model/run-hash.js';
 import { isOwnScenario } from '../model/scenarios.js';
-import { toHash } from '../model/share.js';
 import {
   addMoment,
   type Chosen,

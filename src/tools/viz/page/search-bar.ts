@@ -6,7 +6,7 @@ import { type FoundFailure, quickSearch, type SearchProgress } from '../../labs/
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
 import { type UserCode, userRaft } from '../../labs/user-raft.js';
 import type { Setup } from '../model/player.js';
-import { toHash } from '../model/share.js';
+import { toHash } from '../model/run-hash.js';
 import { sentence } from '../model/words.js';
 import type { App } from './app.js';
 import { button, byId, dialogButtons, h, set, setText } from './dom.js';

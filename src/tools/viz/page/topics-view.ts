@@ -6,8 +6,8 @@
 
 import type { ScenarioRequest } from '../../sim/scenario.js';
 import { DEFAULT_SETUP, initialSetup, type Setup } from '../model/player.js';
+import { toHash } from '../model/run-hash.js';
 import { loadedRaft } from '../model/scenarios.js';
-import { toHash } from '../model/share.js';
 import { EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from '../stories/courses.js';
 import { type App, type LiveTab, SPEEDS, type View } from './app.js';
 import { button, byId, set } from './dom.js';
