@@ -9,6 +9,7 @@ import type { Address } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { clearTimeout, setTimeout } from '../../../runtime/support/timers.js';
 import { ActorSystem } from '../../../runtime/system/actor-system.js';
 import type { JobEnvironment } from '../job-environment.js';
 import type { JobControl, MapReduceOptions } from '../options.js';
@@ -17,6 +18,8 @@ import type { ReplicatedCoordinator } from './replicated-coordinator.js';
 
 const COORDINATOR = 'mr-coordinator';
 const CLIENT = 'mr-client';
+/** A tiny job that still runs after this long has slow tasks, and gets all its workers. */
+const LATER_WORKERS_MILLIS = 1_000;
 
 type Exit = Extract<SystemEvent, { type: 'exited' }>;
 type OnEvent = NonNullable<MapReduceOptions['onEvent']>;
@@ -33,6 +36,7 @@ export class JobActors implements JobControl {
   #fail: (error: Error) => void = () => {};
   #workersCount = 0;
   #isClosing = false;
+  #laterWorkers: NodeJS.Timeout | undefined;
   #replicated: ReplicatedCoordinator | undefined;
 
   static async start(
@@ -92,9 +96,21 @@ export class JobActors implements JobControl {
     return Promise.reject(new ConclaveError('USAGE', message));
   };
 
+  /** The job continues without a worker that cannot start, because it already has another. */
+  addWorkersLater(count: number): void {
+    const warn = (error: unknown): void => {
+      const message = `a further worker could not start: ${messageOf(error)}`;
+      if (!this.#isClosing) this.#onEvent({ level: 'warn', message });
+    };
+    this.#laterWorkers = setTimeout(() => {
+      for (let i = 0; i < count; i++) this.addWorker().catch(warn);
+    }, LATER_WORKERS_MILLIS);
+  }
+
   /** Stops all actors and their running attempts. */
   async close(): Promise<void> {
     this.#isClosing = true;
+    clearTimeout(this.#laterWorkers);
     await Promise.all([this.system.close(), this.#replicated?.close()]);
   }
 

@@ -35,6 +35,8 @@ const DEFAULT_MAX_ATTEMPTS = 10;
 const DEFAULT_MEMORY_BYTES_PER_WORKER = 64 << 20;
 const MEMORY_BYTES_MIN = 1 << 20;
 const WORKERS_MAX = 64;
+/** For an input of at most this size, starting a worker usually costs more than the whole job. */
+const TINY_INPUT_BYTES = 64 << 10;
 const REDUCES_MAX = 10_000;
 
 export interface JobPlan {
@@ -44,6 +46,8 @@ export interface JobPlan {
   readonly appName: string;
   readonly inputsCount: number;
   readonly workersCount: number;
+  /** How many of the workers start at once. The others start only if the job takes a while. */
+  readonly firstWorkersCount: number;
 }
 
 /**
@@ -105,7 +109,8 @@ export async function planJob(
       isUncombined: traits.sorts || !spec.combine,
       splitSizeBytes: options.splitSizeBytes,
     });
-    return { spec, tasks, output, appName, inputsCount: inputs.length, workersCount };
+    const counts = { workersCount, firstWorkersCount: isTiny(tasks, options) ? 1 : workersCount };
+    return { spec, tasks, output, appName, inputsCount: inputs.length, ...counts };
   } catch (error) {
     output.close();
     throw error;
@@ -184,4 +189,11 @@ function requireTraits(
 /** Skipped input changes the result, so a caller without `onEvent` must learn of it too. */
 function warn(message: string): void {
   process.emitWarning(message, { type: 'ConclaveWarning', code: 'CONCLAVE_SKIPPED_INPUT' });
+}
+
+/** Whether one worker should try the job first. A caller that sets or controls them gets all. */
+function isTiny(tasks: readonly MapTask[], { workers, onStart }: MapReduceOptions): boolean {
+  if (tasks.length > 1 || workers !== undefined || onStart !== undefined) return false;
+  const splits = tasks.flatMap((task) => task.splits);
+  return splits.reduce((bytes, { start, end }) => bytes + end - start, 0) <= TINY_INPUT_BYTES;
 }

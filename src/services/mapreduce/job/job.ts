@@ -79,7 +79,8 @@ async function runJob(
   startedAt: number,
 ): Promise<MapReduceReport> {
   const input = { spec: plan.spec, plan: plan.tasks };
-  const actors = await JobActors.start(input, plan.workersCount, environment, options);
+  const actors = await JobActors.start(input, plan.firstWorkersCount, environment, options);
+  actors.addWorkersLater(plan.workersCount - plan.firstWorkersCount);
   const client: ClientState = { files: undefined, isStopped: false };
   let stopListening = (): void => {};
   const interruption = new Promise<never>((_, reject) => {
