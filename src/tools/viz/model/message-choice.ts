@@ -12,7 +12,9 @@ const SEARCH_MICROS = 10_000_000;
 export function nextMessage(player: Player, previous?: Flight): Flight | undefined {
   const { flights } = player.recording;
   const { position } = player;
-  let at = previous === undefined ? 0 : flights.all.indexOf(previous) + 1;
+  // After a rewind, the selected message may still be in the future.
+  const isSent = previous !== undefined && previous.sentPosition <= position;
+  let at = isSent ? flights.all.indexOf(previous) + 1 : 0;
   const search = (): Flight | undefined => {
     for (; at < flights.all.length; at++) {
       const flight = flights.all[at] as Flight;
