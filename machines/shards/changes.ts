@@ -84,7 +84,7 @@ function leave(
   if (unknown !== undefined) return refused('unknownGroup', `there is no group ${unknown}`);
   const groups = newest.groups.filter(({ gid }) => !gids.includes(gid));
   if (groups.length === 0 && newest.groups.length > 0 && !isEmptyAllowed) {
-    return refused('lastGroup', 'nobody would be left to have the shards');
+    return refused('lastGroup', 'no group would be left to own the shards');
   }
   if (groups.length === newest.groups.length) return { ok: true, configuration: newest };
   return next(newest, rebalance(newest.owners, groups), groups);

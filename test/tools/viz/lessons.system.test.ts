@@ -6,7 +6,9 @@ import { storiesOf } from '../../../src/tools/viz/stories/index.js';
 import { LEVELS } from '../../../src/tools/viz/stories/levels.js';
 import { firstOrAll, HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 import { inChromium, openBrowser, openPage, PAGE, reload } from './chromium.js';
-import { advance, click } from './controls.js';
+import { advance, click, clickInMenu } from './controls.js';
+
+const ATTACHED = { state: 'attached' } as const;
 
 let browser: Promise<Browser> | undefined;
 
@@ -96,6 +98,11 @@ test('the key/value tab puts and gets, and marks an outdated copy', inChromium, 
   await page.getByLabel('value', { exact: true }).fill('<b>red');
   await request('put', 'put color=<b>red: done');
   await request('get', 'get color: "<b>red"');
+  await page.getByLabel('key', { exact: true }).fill('café');
+  await page.getByLabel('value', { exact: true }).fill('crème');
+  await request('put', 'put café=crème: done');
+  await page.locator('.store tr', { hasText: /café.*crème/ }).waitFor();
+  await page.locator('.log-cells title', { hasText: 'café=crème' }).first().waitFor(ATTACHED);
   await page.keyboard.press('s');
   await reload(page);
   await page.locator('.store .differs', { hasText: 'blue' }).waitFor();
@@ -117,6 +124,59 @@ test('a first visit offers the first story, which leads to the next', inChromium
   await page.goto(PAGE);
   await page.locator('.node').first().waitFor();
   t.equal(await page.getByText('New to Raft?').count(), 0, 'a second visit has no offer');
+});
+
+test('a reload, an undo and a closed lesson show what the user had', inChromium, async (t) => {
+  const page = await open(t);
+  const says = (selector: string, hasText: string) => page.locator(selector, { hasText }).waitFor();
+  const actions = () =>
+    page.evaluate<string[]>('conclave.player.session.actions.map((it) => it.action.request.type)');
+  await click(page, 'Shard migration');
+  await advance(page, 1000);
+  await says('.card.controller', 'configuration 2');
+  await click(page, 'Take the first lesson');
+  await page.click('#story-next');
+  await says('.story', 'part 2 of');
+  await reload(page);
+  await says('.story', 'part 2 of');
+  for (const key of ['Home', 'h']) await page.keyboard.press(key);
+  await page.click('#status button');
+  await page.click('#story-next');
+  await says('.story', 'part 3 of');
+  t.ok(await page.evaluate('conclave.story.isUnmodified'));
+  await click(page, 'Close the story');
+  t.same(await actions(), ['move'], 'the tab has begun its move');
+  await reload(page);
+  await advance(page, 1000);
+  await click(page, 'group 2 leaves');
+  await advance(page, 1000);
+  await click(page, 'group 1 leaves');
+  await advance(page, 1000);
+  await says('#status', 'group 1 leaves: refused: no group would be left');
+  await click(page, 'group 2 joins');
+  await advance(page, 1000);
+  await says('[data-do]', 'group 2 leaves');
+  await click(page, 'move a shard');
+  // This is the second click of a double click, after the toolbar has changed.
+  await page.locator('[data-do="write"]').dispatchEvent('click', { detail: 2 });
+  t.same((await actions()).slice(-2), ['join', 'move']);
+
+  await click(page, 'Raft roles');
+  const [trace] = await Promise.all([
+    page.waitForEvent('download'),
+    clickInMenu(page, 'Save trace'),
+  ]);
+  await page.click('.run-title');
+  await page.getByLabel('nodes', { exact: true }).fill('1');
+  await click(page, 'Start');
+  await page.keyboard.press('Space');
+  await says('#play', 'Play');
+  await reload(page);
+  t.match(await page.textContent('.run-title'), /· 1 node$/);
+  await page.setInputFiles('input[type="file"]', await trace.path());
+  await says('.run-title', '5 nodes');
+  await reload(page);
+  t.match(await page.textContent('.run-title'), /5 nodes/);
 });
 
 scaledTest('the last story leads to the levels, and clicks solve each', inChromium, async (t) => {

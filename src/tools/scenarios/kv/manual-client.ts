@@ -2,8 +2,10 @@
  * The client and operator for manual actions on the replicated store. They act only on request, and
  * record each result in the trace.
  */
+
 import type { ScenarioRequest } from '../../sim/scenario.js';
 import type { Simulation } from '../../sim/simulation.js';
+import { codeText } from '../code-text.js';
 import type { RaftChecker } from '../raft/checker.js';
 import { RaftVisitor, VISITOR } from '../raft/visitor.js';
 import type { KvSimClient } from './clients.js';
@@ -57,7 +59,8 @@ export class ManualKvClient {
     report(`asks: ${call}`, {});
     const done = (result: Result): void => {
       const value = op === 'get' ? JSON.stringify(result?.value ?? null) : 'done';
-      const outcome = result === null ? 'outcome unknown' : result.ok ? value : result.error;
+      const outcome =
+        result === null ? 'outcome unknown' : result.ok ? value : codeText(result.error);
       report(`${call}: ${outcome}`, { outcome });
     };
     if (written === undefined) this.#client.perform(op, key, done);

@@ -1,4 +1,5 @@
 /** Reads the keys and values from the state machines of replicas, for the visualizer. */
+import { bytesOf } from '../../../../actors/codec/byte-strings.js';
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
@@ -37,5 +38,9 @@ function cellsOf(machine: StateMachine | undefined): DataRow['cells'] {
     });
   }
   if (!(machine instanceof KvMachine)) return [];
-  return Array.from(machine.entries(), ([key, value]) => ({ key, value: DECODER.decode(value) }));
+  // The machine keeps a key as a string with one character for each byte.
+  return Array.from(machine.entries(), ([key, value]) => ({
+    key: DECODER.decode(bytesOf(key)),
+    value: DECODER.decode(value),
+  }));
 }

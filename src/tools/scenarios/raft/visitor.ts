@@ -2,6 +2,7 @@
  * The client and operator for manual actions on Raft. It acts only on request. Its requests go over
  * the simulated network, and it records each result in the trace.
  */
+
 import type { Input } from '../../../../actors/ports.js';
 import {
   type AdminRequest,
@@ -12,6 +13,7 @@ import {
 } from '../../../../actors/raft/clients.js';
 import type { ScenarioRequest } from '../../sim/scenario.js';
 import type { Endpoint, Simulation } from '../../sim/simulation.js';
+import { codeText } from '../code-text.js';
 import type { RaftChecker } from './checker.js';
 
 /** Its name on the network. */
@@ -113,15 +115,15 @@ function outcomeOf({ envelope: { kind, payload } }: Extract<Input, { type: 'mess
   if (kind === 'raftProposeResult') {
     const result = decodeProposeResult(payload);
     if (result.isLeader) return `taken at index ${result.index} of term ${result.term}`;
-    return `refused (${result.error}); the leader is ${result.leader ?? 'unknown'}`;
+    return `refused (${codeText(result.error)}); the leader is ${result.leader ?? 'unknown'}`;
   }
   if (kind === 'raftReadResult') {
     const result = decodeReadResult(payload);
     if (result.ok) return `answered with the state after index ${result.index}`;
-    return `refused (${result.error}); the leader is ${result.leader ?? 'unknown'}`;
+    return `refused (${codeText(result.error)}); the leader is ${result.leader ?? 'unknown'}`;
   }
   const outcome = decodeAdminResult(payload);
-  return outcome.ok ? 'done' : `refused (${outcome.error}): ${outcome.detail}`;
+  return outcome.ok ? 'done' : `refused: ${outcome.detail}`;
 }
 
 function textOf(value: unknown): string {

@@ -2,6 +2,7 @@
  * The example store of `shards-lab`: a few shopping carts, which are small enough to draw in full.
  * A write adds an item to a cart, so a lost or repeated write is visible in the cart.
  */
+
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../../actors/rsm/sessions.js';
@@ -11,6 +12,7 @@ import type { GroupId, Shard } from '../../../../machines/shards/configuration.j
 import { serves } from '../../../../machines/shards/shard.js';
 import type { KeyValues, ShardCopyPicture, StorePicture } from '../../sim/pictures.js';
 import type { Simulation } from '../../sim/simulation.js';
+import { codeText } from '../code-text.js';
 import type { KvSimClient } from '../kv/clients.js';
 import type { Result } from '../kv/operations.js';
 import type { RequestLog } from './request-log.js';
@@ -129,7 +131,7 @@ export class ExampleStore {
 
 function textOf(result: Result): string {
   if (result === null) return 'outcome unknown';
-  if (!result.ok) return `refused (${result.error})`;
+  if (!result.ok) return `refused (${codeText(result.error)})`;
   return result.value === undefined ? 'done' : `“${String(result.value ?? '').trim()}”`;
 }
 

@@ -2,12 +2,14 @@
  * An interactive operator and client for a run of the sharded store. They act only on request, and
  * record each outcome in the trace.
  */
+
 import type { Client } from '../../../../actors/client/client.js';
 import { decodeChanged, encodeChange } from '../../../../actors/shards/controller-commands.js';
 import type { Change } from '../../../../machines/shards/changes.js';
 import type { GroupSpec, Shard } from '../../../../machines/shards/configuration.js';
 import type { ScenarioRequest } from '../../sim/scenario.js';
 import type { Simulation } from '../../sim/simulation.js';
+import { codeText } from '../code-text.js';
 import type { KvSimClient } from '../kv/clients.js';
 import type { ExampleStore } from './example.js';
 
@@ -76,11 +78,11 @@ export class ManualShardClient {
     const report = this.#begin(OPERATOR, what);
     this.#world.operator.ask('once', encodeChange(change), (outcome) => {
       if (!outcome.ok) {
-        report(outcome.error);
+        report(codeText(outcome.error));
         return;
       }
       const result = decodeChanged(outcome.result);
-      if (!result.ok) report(`refused (${result.error}): ${result.detail}`);
+      if (!result.ok) report(`refused: ${result.detail}`);
       else
         report(
           `${result.isNew ? 'configuration' : 'unchanged since configuration'} ${result.number}`,
@@ -101,7 +103,7 @@ export class ManualShardClient {
     const report = this.#begin(VISITOR, `${op} ${key}, in shard ${shard}`);
     this.#client.perform(op, key, (result) => {
       if (result === null) report('outcome unknown');
-      else if (!result.ok) report(`refused (${result.error})`);
+      else if (!result.ok) report(`refused (${codeText(result.error)})`);
       else report(op === 'get' ? JSON.stringify(result.value ?? null) : 'done');
     });
   }

@@ -14,6 +14,7 @@ import {
 } from '../../../services/redis/store/commands.js';
 import { isMark } from '../../../services/redis/store/pipeline.js';
 import { type Argv, decodeRequest } from '../../../services/redis/store/request.js';
+import { codeText } from '../../scenarios/code-text.js';
 
 /** The kind of state machine that executes a command. It determines how the bytes are decoded. */
 export type Executor = 'controller' | 'group' | 'store';
@@ -76,7 +77,7 @@ export function queriesText(payload: Uint8Array, executor: Executor): string {
 
 export function answerText(payload: Uint8Array): string {
   const answer = decodeAnswer(payload);
-  return answer.status === 'done' ? 'done' : `refused: ${answer.status}`;
+  return answer.status === 'done' ? 'done' : `refused: ${codeText(answer.status)}`;
 }
 
 function commandOf(bytes: Uint8Array, executor: Executor, detail: CommandDetail): string {
@@ -166,7 +167,8 @@ function operationOf(bytes: Uint8Array, detail: CommandDetail): string {
 }
 
 function wordText(word: Uint8Array): string {
-  const text = String.fromCharCode(...word.subarray(0, SHOWN.chars));
+  // As a stream, the decoder omits a character that the cut has split.
+  const text = new TextDecoder().decode(word.subarray(0, SHOWN.chars), { stream: true });
   return word.length > SHOWN.chars ? `${text}…` : text;
 }
 

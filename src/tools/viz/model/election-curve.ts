@@ -1,4 +1,5 @@
 /** The model of the election time view: experiments, their elections, and links to these. */
+
 import type { Micros } from '../../../../actors/ports.js';
 import { type ElectionSettings, raftElection } from '../../scenarios/raft/election.js';
 import { GIVE_UP_MESSAGES } from '../../scenarios/raft/election-trial.js';
@@ -6,6 +7,7 @@ import { SimulationSession } from '../../sim-api/index.js';
 import { PAPER_NODES, PAPER_RANGES, type PaperResults, RECOMMENDED } from './paper-elections.js';
 import type { Setup } from './player.js';
 import { toHash } from './run-hash.js';
+import { countText } from './words.js';
 
 export const ELECTIONS = 1000;
 /** An experiment stops if none of this many first elections finishes. */
@@ -77,7 +79,7 @@ export function problemOf(given: Experiment): { field: NumberField; text: string
 /** Names an experiment. Two experiments are equal if their names are. */
 export function namesOf(experiment: Experiment): readonly [title: string, details: string] {
   const { variant, minMs, maxMs, nodes, latencyMs, lossPercent, hasShortLogs } = experiment;
-  const details = [`${nodes} nodes`, `${latencyMs} ms latency`];
+  const details = [countText(nodes, 'node'), `${latencyMs} ms latency`];
   if (lossPercent > 0) details.push(`${lossPercent}% loss`);
   if (hasShortLogs) details.push('short logs');
   return [`${VARIANTS[variant]}, ${minMs}–${maxMs} ms`, details.join(', ')];

@@ -31,6 +31,7 @@ import {
 } from './scenarios.js';
 import type { ControlledRun } from './system-controls.js';
 import type { Question } from './user-choices.js';
+import { countText } from './words.js';
 
 /** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
@@ -149,7 +150,7 @@ export class Player extends Playback {
     const extra = bug === undefined ? '' : ' · injected bug';
     if (this.test) return `Lab ${labOf(this.test).id} · ${this.test.name} · seed ${seed}${extra}`;
     const name = isOwnScenario(scenario) ? loadedRaft()?.name : scenario;
-    const size = `${this.#session.nodes} ${scenario.startsWith('shards') ? 'groups' : 'nodes'}`;
+    const size = countText(this.#session.nodes, scenario.startsWith('shards') ? 'group' : 'node');
     return `${name} · seed ${seed} · ${size}${faults}${extra}`;
   }
 
@@ -235,6 +236,14 @@ export class Player extends Playback {
     if (time > this.#session.now) this.#session.runUntil(time - 1);
     if (time > this.#session.now) this.#session.goTo(this.#session.steps, time);
     this.#recordUntraced();
+    this.toEnd();
+  }
+
+  /** Replaces the run with another one of the same setup, and seeks to its end. */
+  restore(driven: DrivenRun): void {
+    this.seekPosition(0);
+    this.fork();
+    this.#drive(driven);
     this.toEnd();
   }
 

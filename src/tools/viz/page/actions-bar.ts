@@ -7,6 +7,7 @@ import { healingActions } from '../model/healing.js';
 import { LivePlayer } from '../model/live-player.js';
 import { configurationAround, coordinatorAt, isIsolated, nodeAt } from '../model/reach.js';
 import { isOwnScenario } from '../model/scenarios.js';
+import { splitOf } from '../model/split.js';
 import { outcomeOf } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
@@ -46,6 +47,14 @@ export class ActionsBar implements View {
 
   constructor(parent: HTMLElement) {
     parent.append(this.#element);
+    let pressed: string | undefined;
+    const ignoreStrayClick = (event: MouseEvent): void => {
+      const label = (event.target as Element).closest<HTMLElement>('[data-do]')?.dataset['do'];
+      // The first click of a double click may have put another button under the pointer.
+      if (event.detail > 1 && label !== pressed) event.stopPropagation();
+      else pressed = label;
+    };
+    this.#element.addEventListener('click', ignoreStrayClick, true);
     let width = 0;
     new ResizeObserver(() => {
       // React to width changes only. Fitting changes the height, which would cause a loop.
@@ -340,15 +349,11 @@ export function healAll(app: App): void {
   }
 }
 
-/**
- * Partitions the network with the leader in the minority, so that the majority elects a new one.
- */
 function split(app: App): void {
-  const { actors } = app.player.recording;
-  const leader = leaderOf(app) ?? actors[0] ?? '';
-  const rest = actors.filter((name) => name !== leader);
-  const few = Math.max(0, Math.ceil(actors.length / 2) - 2);
-  app.act({ type: 'partition', groups: [[leader, ...rest.slice(0, few)], rest.slice(few)] });
+  const { groups, lacksMajority } = splitOf(app.player);
+  app.act({ type: 'partition', groups });
+  if (lacksMajority)
+    app.notify('Neither side has a majority of running nodes, so neither can elect a leader.');
 }
 
 export function propose(app: App, at?: string): void {

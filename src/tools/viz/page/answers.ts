@@ -17,7 +17,9 @@ export class Answers implements View {
     // A notice would cover the picture that the story describes.
     if (app.story !== undefined && app.picture !== undefined) return;
     const mark = player.recording.marks.before(player.position + 1, 'answer');
-    if (mark !== undefined && mark !== this.#last) app.notify(answerText(mark.text));
+    // The result of a tab's opening request must not replace the offer of a lesson.
+    const isUnasked = !app.hasActed && document.querySelector('#status.shown #offer') !== null;
+    if (mark !== undefined && mark !== this.#last && !isUnasked) app.notify(answerText(mark.text));
     this.#last = mark;
   }
 }

@@ -79,6 +79,8 @@ export class App {
   memberQuery: MemberQuery | undefined;
   /** Undefined unless the run has the states of single members. */
   reader: SystemReader | undefined;
+  /** True once the user has applied an action to this run. */
+  hasActed = false;
   isPlaying = false;
   speed = SPEEDS.usual;
   readonly #views: View[] = [];
@@ -93,9 +95,8 @@ export class App {
   #hasDeferred = false;
   #isLooping = false;
   #statusTimer = 0;
-  #before:
-    | { readonly setup: Setup; readonly driven: DrivenRun; position: number; time: number }
-    | undefined;
+  /** Restores the run as it was before the user's last action in the past. */
+  #restore: (() => void) | undefined;
   readonly #status: HTMLElement;
 
   constructor(player: Playback, status: HTMLElement) {
@@ -154,7 +155,8 @@ export class App {
     this.memberKeys.clear();
     this.memberQuery = undefined;
     this.story = story;
-    this.#before = undefined;
+    this.#restore = undefined;
+    this.hasActed = false;
     this.selection = { type: 'none' };
     this.liveChoice = FIRST_CHOICE;
     this.verdict = undefined;
@@ -273,13 +275,13 @@ export class App {
     this.attempt(() => {
       const { simulated } = this;
       if (simulated?.isAtEnd === false) {
-        const { setup, session, position, time } = simulated;
-        this.#before = { setup, driven: session.driven, position, time };
+        this.#restore = this.#checkpoint(simulated);
         this.verdict = undefined;
         const offer = button('Undo', () => this.undo(), { key: 'U' });
         this.notify('The run branches from here.', { offer });
       }
       this.player.act(action);
+      this.hasActed = true;
       this.changed();
       if (!simulated?.isPaced) return;
       this.#pacing.followAction();
@@ -287,17 +289,24 @@ export class App {
     });
   }
 
-  /** Restores the run as it was before the user's last action in the past. */
   undo(): void {
-    const before = this.#before;
-    if (before === undefined) {
-      this.notify('There is nothing to undo.');
-      return;
-    }
-    if (this.level === undefined) this.open(before.setup, before.driven);
-    else this.show(new LevelPlayer(this.level, before.driven));
-    this.player.seekMoment(before.position, before.time);
-    this.notify('The previous run is restored.');
+    const restore = this.#restore;
+    restore?.();
+    this.notify(restore ? 'The previous run is restored.' : 'There is nothing to undo.');
+  }
+
+  #checkpoint(player: Player): () => void {
+    const { story } = this;
+    const { position, time } = player;
+    const { driven } = player.session;
+    const restoreStory = story?.checkpoint();
+    return () => {
+      player.restore(driven);
+      restoreStory?.();
+      if (story === undefined) this.show(player);
+      else this.openStory(story);
+      player.seekMoment(position, time);
+    };
   }
 
   step(direction: 1 | -1): void {

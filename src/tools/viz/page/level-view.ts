@@ -1,11 +1,12 @@
 /** Shows a "find the bug" level in the story pane: its hint, and after a violation its answer. */
-import { DEFAULT_SETUP } from '../model/player.js';
 import { type Course, courseOf } from '../stories/courses.js';
 import { type Answer, type Level, LevelPlayer } from '../stories/level.js';
 import { LEVELS, levelFromHash, levelHash, levelsOf } from '../stories/levels.js';
+import { setAddress } from './address.js';
 import type { App, View } from './app.js';
 import { button, h } from './dom.js';
 import { showMoment } from './moment.js';
+import { openTopicOf } from './topics-view.js';
 
 const GOALS: Readonly<Record<Course, string>> = {
   Raft:
@@ -25,7 +26,7 @@ const AFTER_LAST =
 export function openLevel(app: App, level: Level): void {
   app.attempt(() => {
     app.show(new LevelPlayer(level));
-    history.replaceState(null, '', `#${levelHash(level)}`);
+    setAddress(levelHash(level));
     // On a phone, the user has scrolled past the hint to reach the toolbar.
     scrollTo(0, 0);
   });
@@ -42,11 +43,6 @@ export function openLinkedLevel(app: App, hash: string): boolean {
     isOpen = true;
   });
   return isOpen;
-}
-
-function closeLevel(app: App): void {
-  history.replaceState(null, '', '#');
-  app.open(DEFAULT_SETUP);
 }
 
 export class LevelView implements View {
@@ -79,9 +75,10 @@ export class LevelView implements View {
     if (isSolved && next === undefined) body.push(h('p', {}, AFTER_LAST));
     if (shown === 'violated' && !isSolved) body.unshift(h('p', { class: 'diverged' }, OTHER_CAUSE));
     const attributes = { class: isSolved && 'primary' };
+    const close = (): void => openTopicOf(app, level.setup);
     const forward =
       next === undefined
-        ? button('Finish', () => closeLevel(app), attributes)
+        ? button('Finish', close, attributes)
         : button('Next level', () => openLevel(app, next), attributes);
     const hadFocus = this.#pane.contains(document.activeElement);
     this.#pane.replaceChildren(
@@ -89,7 +86,7 @@ export class LevelView implements View {
         'div',
         { class: 'pane-head' },
         h('h2', {}, level.title),
-        button('×', () => closeLevel(app), { class: 'close', 'aria-label': 'Close the level' }),
+        button('×', close, { class: 'close', 'aria-label': 'Close the level' }),
       ),
       h('p', { class: 'source' }, `Find the bug in ${course} · ${place}`),
       h('div', { class: 'level', tabindex: 0 }, ...body),

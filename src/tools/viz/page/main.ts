@@ -10,6 +10,7 @@ import { initialSetup, Player } from '../model/player.js';
 import { isOwnScenario } from '../model/scenarios.js';
 import { fromHash } from '../model/share.js';
 import { ActionsBar } from './actions-bar.js';
+import { WITH_TOKEN } from './address.js';
 import { Answers } from './answers.js';
 import { App } from './app.js';
 import { ChartView } from './chart-view.js';
@@ -51,13 +52,10 @@ import { installSystem, searchListener } from './system-page.js';
 import { SystemView } from './system-view.js';
 import { installTabs } from './tabs.js';
 import { installTheme } from './theme.js';
-import { TopicsView } from './topics-view.js';
+import { openNamedTopic, TopicsView } from './topics-view.js';
 import { Transport } from './transport.js';
 import { BrokenView } from './violation-view.js';
 import { whyView } from './why-view.js';
-
-/** Matches a URL whose fragment has the token of a server. */
-const WITH_TOKEN = /#(t|trace|durable)=/;
 
 /** Matches the fragment of a live system or a served trace, whose events arrive later. */
 const LOADS_EVENTS = /^#(t|trace)=[0-9a-f]{32}$/;
@@ -153,7 +151,7 @@ function start(saved: SavedRun | undefined): App {
   listen(app, stories, showHelp);
   window.addEventListener('hashchange', () => {
     app.attempt(() => {
-      if (stories.openNamed(app, location.hash)) return;
+      if (stories.openNamed(app, location.hash) || openNamedTopic(app, location.hash)) return;
       const shared = fromHash(location.hash.slice(1));
       if (shared === undefined) return;
       app.open(shared.setup, shared.driven);
@@ -175,6 +173,7 @@ function openAddress(app: App, stories: StoryView, saved: SavedRun | undefined):
   else if (embedded && location.hash === '') app.attempt(() => showEmbeddedTrace(app, embedded));
   else if (liveToken !== undefined) new LiveSource(app, liveToken);
   else if (token !== undefined) void loadServedTrace(app, token);
+  else if (openNamedTopic(app, location.hash)) stories.offerLesson(app);
   else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
     app.play(!isMotionReduced && !location.hash.includes('run='));
     if (location.hash === '' && !isOwnScenario(initialSetup().scenario)) stories.offerLesson(app);

@@ -15,8 +15,11 @@ export function installPointerFocus(): void {
     if (!isByPointer || !(target instanceof Element)) return;
     const { activeElement } = document;
     if (!(activeElement instanceof HTMLElement || activeElement instanceof SVGElement)) return;
-    // Dialogs manage their own focus.
-    if (activeElement.closest('dialog') !== null || !activeElement.matches(CONTROLS)) return;
+    // A dialog manages its own focus, and returns it to the clicked opener when it closes.
+    const dialog = activeElement.closest('dialog');
+    const opener = dialog?.contains(target) === false && target.closest('button');
+    if (opener) dialog.addEventListener('close', () => opener.blur(), { once: true });
+    if (dialog !== null || !activeElement.matches(CONTROLS)) return;
     // Do not close a dropdown that the user is still choosing from.
     if (activeElement instanceof HTMLSelectElement && target !== activeElement) return;
     activeElement.blur();

@@ -9,7 +9,9 @@ import { readDriven, SCENARIOS, type Setting } from '../../sim-api/index.js';
 import { USER_SYSTEM } from '../model/describer.js';
 import { LivePlayer } from '../model/live-player.js';
 import { initialSetup, Player, type Setup } from '../model/player.js';
+import { toHash } from '../model/run-hash.js';
 import { isOwnScenario, isSystemScenario, SYSTEM, scenarioOf } from '../model/scenarios.js';
+import { setAddress } from './address.js';
 import type { App, View } from './app.js';
 import { button, byId, checkbox, dialogButtons, h, setText, showPlaceholder } from './dom.js';
 import { readFileText } from './file-text.js';
@@ -93,7 +95,12 @@ export class SetupView implements View {
     );
     const onsubmit = () => {
       app.open(read());
+      if (app.simulated !== undefined)
+        setAddress(toHash({ setup: app.simulated.setup, driven: undefined }));
       app.play(true);
+      // The dialog would return the focus to its opener, which Space would then press again.
+      this.#dialog.close();
+      byId('play').focus();
     };
     this.#dialog.replaceChildren(
       h(
@@ -251,6 +258,8 @@ function openTrace(app: App, text: string): void {
     player.addEvents(events, 0);
     player.seek(player.startTime);
     app.show(player);
+    // An address cannot hold these events, but it must not name the previous run.
+    setAddress('');
     app.setSpeed(1);
     app.notify(
       `Loaded ${events.length} events from worker threads. Press Play or seek to any moment.`,
@@ -262,6 +271,7 @@ function openTrace(app: App, text: string): void {
   const player = new Player(setup, driven === undefined ? undefined : readDriven(driven));
   app.show(player);
   if (driven === undefined) player.advance((events.at(-1)?.at ?? 0) - player.time);
+  setAddress(toHash({ setup, driven: player.session.driven }));
   const differs = events.findIndex((event, at) => {
     return !isSameEvent(event, player.recording.events[at]);
   });

@@ -6,11 +6,13 @@ import { STORIES, storiesOf } from '../stories/index.js';
 import { LEVELS, levelsOf } from '../stories/levels.js';
 import { CONCEPTS, type Story } from '../stories/story.js';
 import { StoryRun } from '../stories/story-run.js';
+import { setAddress } from './address.js';
 import type { App, View } from './app.js';
 import { button, byId, dialogButtons, h } from './dom.js';
 import { openLevel, openLinkedLevel } from './level-view.js';
 import { showMoment } from './moment.js';
 import { remember, remembered } from './preferences.js';
+import { openTopicOf } from './topics-view.js';
 
 const VISITED = 'conclave-visited';
 const DIVERGED = 'Your actions or edits changed the run, so it no longer matches the story.';
@@ -113,7 +115,7 @@ export class StoryView implements View {
     this.#list.close();
     app.attempt(() => {
       app.openStory(new StoryRun(story));
-      history.replaceState(null, '', `#story=${story.id}`);
+      setAddress(`story=${story.id}`);
       this.#next(app);
     });
   }
@@ -129,6 +131,10 @@ export class StoryView implements View {
   }
 
   draw({ story }: App): void {
+    const named = storyFrom(location.hash.slice(1));
+    if (story !== undefined && named?.story === story.story.id && named.part !== story.at) {
+      setAddress(`story=${named.story}&part=${story.at}`);
+    }
     for (const concept of CONCEPTS) {
       document.body.classList.toggle(`before-${concept}`, story?.hides(concept) === true);
     }
@@ -176,10 +182,7 @@ export class StoryView implements View {
       const list = isNow && claims.length > 0 && claimList(claims);
       return h('li', { class: `beat${isNow ? ' now' : ''}` }, h('p', {}, say), list);
     });
-    const close = () => {
-      history.replaceState(null, '', '#');
-      app.open(run.story.setup);
-    };
+    const close = (): void => openTopicOf(app, story.setup);
     const place = `${story.source} · part ${run.at + 1} of ${story.parts.length}`;
     const back = button('Back', () => this.#back(app), { id: 'story-back', disabled: run.at <= 0 });
     return [

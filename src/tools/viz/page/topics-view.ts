@@ -6,14 +6,16 @@
 
 import type { ScenarioRequest } from '../../sim/scenario.js';
 import { DEFAULT_SETUP, initialSetup, type Setup } from '../model/player.js';
-import { toHash } from '../model/run-hash.js';
 import { loadedRaft } from '../model/scenarios.js';
-import { EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from '../stories/courses.js';
+import { courseOf, EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from '../stories/courses.js';
+import { setAddress } from './address.js';
 import { type App, type LiveTab, SPEEDS, type View } from './app.js';
 import { button, byId, set } from './dom.js';
 import { liveTabOf, liveTabsOf } from './focus.js';
 
 interface Topic {
+  /** The tab's name in the page's address. */
+  readonly id: string;
   readonly label: string;
   /** Undefined for keys and values, because a live store has a command line instead. */
   readonly liveTab?: LiveTab;
@@ -33,6 +35,7 @@ const PUT_MICROS = 400_000;
 
 const TOPICS: readonly Topic[] = [
   {
+    id: 'raft',
     label: 'Raft roles',
     liveTab: 'raft',
     setup: DEFAULT_SETUP,
@@ -40,6 +43,7 @@ const TOPICS: readonly Topic[] = [
     skipMicros: 0,
   },
   {
+    id: 'key-value',
     label: 'Key/value',
     setup: {
       scenario: 'kv-lab',
@@ -53,6 +57,7 @@ const TOPICS: readonly Topic[] = [
     data: { color: 'blue', fruit: 'apple' },
   },
   {
+    id: 'tasks',
     label: 'Task lifecycle',
     liveTab: 'job',
     setup: EXAMPLE_JOB,
@@ -60,6 +65,7 @@ const TOPICS: readonly Topic[] = [
     skipMicros: 0,
   },
   {
+    id: 'shards',
     label: 'Shard migration',
     liveTab: 'store',
     setup: exampleStore(3),
@@ -74,14 +80,12 @@ export class TopicsView implements View {
 
   /** `onChosen` is called after a tab has opened its run. */
   constructor(app: App, parent: HTMLElement, onChosen: () => void) {
-    const own = { ...(TOPICS[0] as Topic), label: 'Your Raft', setup: initialSetup() };
-    const topics = loadedRaft() === undefined ? TOPICS : [own];
     const buttonOf = (topic: Topic) =>
       button(topic.label, () => {
         choose(app, topic);
         onChosen();
       });
-    this.#buttons = new Map(topics.map((it) => [it, buttonOf(it)]));
+    this.#buttons = new Map(offeredTopics().map((it) => [it, buttonOf(it)]));
     parent.append(...this.#buttons.values());
   }
 
@@ -107,7 +111,26 @@ export class TopicsView implements View {
   }
 }
 
-function choose(app: App, { setup, skipMicros, data, opening, liveTab }: Topic): void {
+function offeredTopics(): readonly Topic[] {
+  if (loadedRaft() === undefined) return TOPICS;
+  return [{ ...(TOPICS[0] as Topic), label: 'Your Raft', setup: initialSetup() }];
+}
+
+/** Opens the tab in a URL fragment. Returns false if the fragment names none. */
+export function openNamedTopic(app: App, hash: string): boolean {
+  const topic = offeredTopics().find(({ id }) => hash === `#topic=${id}`);
+  if (topic !== undefined) choose(app, topic);
+  return topic !== undefined;
+}
+
+/** Opens the tab that has the subject of a story or a level. */
+export function openTopicOf(app: App, setup: Setup): void {
+  const topics = offeredTopics();
+  const topic = topics.find((it) => courseOf(it.setup) === courseOf(setup)) ?? topics[0];
+  choose(app, topic as Topic);
+}
+
+function choose(app: App, { id, setup, skipMicros, data, opening, liveTab }: Topic): void {
   byId('tab-chart').click();
   if (app.simulated === undefined) {
     if (liveTab !== undefined) app.showLive(liveTab);
@@ -123,7 +146,6 @@ function choose(app: App, { setup, skipMicros, data, opening, liveTab }: Topic):
   if (opening !== undefined) player.act({ type: 'ask', request: opening });
   // Reset the views again, so that they do not announce the replies to the opening requests.
   if (skipMicros > 0) app.show(player);
-  const driven = (data ?? opening) && player.session.driven;
-  history.replaceState(null, '', `#${toHash({ setup, driven })}`);
+  setAddress(`topic=${id}`);
   app.play(!matchMedia('(prefers-reduced-motion: reduce)').matches);
 }

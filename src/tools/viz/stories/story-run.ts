@@ -55,9 +55,9 @@ class ScriptedPlayer extends Player {
 export class StoryRun {
   readonly story: Story;
   readonly player: Player;
-  readonly #played: PlayedPart[] = [];
+  #played: (PlayedPart | undefined)[] = [];
   /** The actions that the story itself has applied. */
-  readonly #acted: SimAction[] = [];
+  #acted: SimAction[] = [];
   /** The index of the current part, or -1 before the first. */
   #at = -1;
   #since = 0;
@@ -163,6 +163,32 @@ export class StoryRun {
       this.next();
       if (!this.isGoing) this.player.seekMoment(position, time);
     }
+  }
+
+  /** Returns a function that restores the story's progress, once the run itself is restored. */
+  checkpoint(): () => void {
+    const { recording } = this.player;
+    const played = this.#played.map((it) =>
+      it && it.last === recording.events[it.end - 1] ? it : undefined,
+    );
+    const acted = [...this.#acted];
+    const saved = {
+      at: this.#at,
+      since: this.#since,
+      step: this.#step,
+      startedAt: this.#startedAt,
+      endsAt: this.#endsAt,
+    };
+    return () => {
+      // The restored run has new objects for its events.
+      this.#played = played.map((it) => it && { ...it, last: recording.events[it.end - 1] });
+      this.#acted = acted;
+      this.#at = saved.at;
+      this.#since = saved.since;
+      this.#step = saved.step;
+      this.#startedAt = saved.startedAt;
+      this.#endsAt = saved.endsAt;
+    };
   }
 
   /** Seeks to the end of the previous part. The run itself is unchanged. */
