@@ -137,7 +137,7 @@ function inboxAfterRemoval(
   }
   // The command line deletes with a `COMMIT`, which has no `change`.
   const isDelete = commit.extension?.isDelete ?? (change === undefined || !hasFailed);
-  const isStuck = isFailing(row.record) && !row.isAwaited;
+  const isStuck = isFailing(row.record) && !lacksState(row.record);
   const isDropped = change === undefined && lacksState(row.record);
   return isDelete && (isStuck || isDropped) ? NONE : inboxAfter(row, commit);
 }

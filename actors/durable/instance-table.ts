@@ -369,9 +369,9 @@ export class InstanceTable {
   }
 }
 
-/** A missing instance may also have a record for the keys of its undone creations. */
+/** A missing instance may also have a record for a lock, or for the keys of undone creations. */
 function isPlaceholder(row: Row | undefined): boolean {
-  return row?.record === PLACEHOLDER || (row?.isAwaited === true && row.state === CREATING);
+  return row?.record === PLACEHOLDER || (row?.state === CREATING && row.inbox.length > 0);
 }
 
 export function isHandedOver({ reservedFor }: Row): boolean {

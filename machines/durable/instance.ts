@@ -229,6 +229,10 @@ function hasMoreInterrupted({ context: { header } }: Guarded): boolean {
   return header.hold?.type === 'suspended' && (header.hold.interrupted ?? 0) > 1;
 }
 
+function holdBeforeLock({ event }: Guarded): Hold['type'] | undefined {
+  return event.type === 'lockReleased' ? event.before.hold?.type : undefined;
+}
+
 /** The transitions of the two states in which a host attempts steps. */
 const attempting = {
   actionsFound: { description: 'step has actions', target: 'runningActions', actions: 'lock' },
@@ -273,7 +277,8 @@ export const instanceMachine = setup({
     isCrashLoop,
     hasMoreInterrupted,
     hasFailedBefore: ({ context }: Guarded) => context.header.attempts > 0,
-    wasBackingOff: ({ event }: Guarded) => event.type === 'lockReleased' && !!event.before.hold,
+    wasBackingOff: (guarded: Guarded) => holdBeforeLock(guarded) === 'backoff',
+    wasSuspended: (guarded: Guarded) => holdBeforeLock(guarded) === 'suspended',
   },
   actions: {
     lock: on('actionsFound', lock),
@@ -336,6 +341,12 @@ export const instanceMachine = setup({
                 description: 'host unlocks',
                 guard: 'wasBackingOff',
                 target: 'backingOff',
+                actions: 'unlock',
+              },
+              {
+                description: 'host unlocks',
+                guard: 'wasSuspended',
+                target: 'suspended',
                 actions: 'unlock',
               },
               { description: 'host unlocks', target: 'open', actions: 'unlock' },

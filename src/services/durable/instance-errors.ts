@@ -84,6 +84,22 @@ export function backingOff(key: string, reason: string): ConclaveError {
   return instanceError(key, 'STEP_FAILED', message);
 }
 
+/** The answer to calls while the message that should create the instance is failing. */
+export function creatorFailed(
+  key: string,
+  reason: string,
+  status: 'retrying' | 'suspended',
+): ConclaveError {
+  const create = 'create it with a valid input';
+  if (status === 'suspended') {
+    const message = `${key} is suspended until you call retry() or skip(), or ${create}`;
+    return instanceError(key, 'SUSPENDED', `${message}: ${reason}`);
+  }
+  const advice = `${create}, or call skip() to drop that message`;
+  const message = `a message has failed to create ${key}, and is being retried; ${advice}`;
+  return instanceError(key, 'STEP_FAILED', `${message}: ${reason}`);
+}
+
 /** Without this prefix, the error of a failed `retry()` would read like a refusal to retry. */
 export function retryFailure(
   key: string,

@@ -50,7 +50,7 @@ interface ShownJob {
   readonly worker: string | undefined;
 }
 
-const NO_WORKER = 'a message waits for a worker that has this machine; start one, or use delete';
+const NO_WORKER = 'a message waits for a worker with this machine; start one, or delete --force';
 const ERROR_CODES: Readonly<Record<string, ErrorCode>> = {
   failed: 'INSTANCE_FAILED',
   suspended: 'SUSPENDED',

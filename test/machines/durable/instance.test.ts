@@ -13,10 +13,12 @@ const step = { type: 'message' } as const;
 const pending = [step, step];
 const error = 'error';
 const backoff = { type: 'backoff', error, untilMicros: 1, mustWait: false } as const;
+const suspension = { type: 'suspended', error, version: 1 } as const;
 const EVENTS: readonly InstanceEvent[] = [
   { type: 'actionsFound', pending, steps: 2, token: 'token', jitter: 500 },
   { type: 'lockReleased', before: NO_HEADER },
   { type: 'lockReleased', before: { ...NO_HEADER, hold: backoff } },
+  { type: 'lockReleased', before: { ...NO_HEADER, hold: suspension } },
   { type: 'lockExpired', error, isUndoable: false, canWait: true },
   { type: 'lockExpired', error, isUndoable: true, canWait: false },
   { type: 'lockExpired', error, isUndoable: true, canWait: true },

@@ -165,7 +165,7 @@ test('skip() drops a result that two processes have reported', async (t) => {
   first.reconnect();
   await cluster.advance();
   step.isFixed = true;
-  t.same([finishers.length, (await ref.skip({ force: true })).value], [2, 'unpaid']);
+  t.same([finishers.length, (await ref.skip({ force: true }))?.value], [2, 'unpaid']);
 });
 
 test('a failed instance keeps its messages and stored results for retry()', async (t) => {
@@ -237,6 +237,6 @@ test('skip() fails a job, whether or not its stored result can still be decoded'
     await first.close();
     const ref = cluster.start(machine, { maxAttempts: 1, constants }).get('1');
     await t.rejects(ref.skip(), { code: 'REFUSED' });
-    t.equal((await ref.skip({ force: true })).value, 'unpaid');
+    t.equal((await ref.skip({ force: true }))?.value, 'unpaid');
   }
 });

@@ -56,7 +56,7 @@ test('a message with a bad input is suspended, and skip() keeps the later ones',
   await cluster.advance();
   t.match(await ref.suspension(), /not created.*readUInt8/);
   await t.rejects(ref.send(ADD), /retry\(\) or skip\(\)/);
-  t.equal((await ref.skip()).context.n, 11);
+  t.equal((await ref.skip())?.context.n, 11);
 });
 
 test('a message creates its target although a concurrent create fails', async (t) => {

@@ -187,11 +187,11 @@ test('after a retry has crashed, one skip() continues with the remaining steps',
   action.next = first.kill;
   void first.get('1').retry();
   await cluster.advance(2 * LEASE_MS);
-  t.same([(await second.get('1').skip()).context.n, action.runs], [3, 1]);
+  t.same([(await second.get('1').skip())?.context.n, action.runs], [3, 1]);
 });
 
 for (const remedy of ['retry', 'delete'] as const) {
-  test(`an interrupted creation keeps its input and messages until ${remedy}()`, async (t) => {
+  test(`an interrupted creation needs ${remedy}(), and keeps its messages`, async (t) => {
     const { cluster, action, start } = afterCrash('interrupted creation');
     const process = start();
     const ref = process.get('new');
@@ -201,7 +201,7 @@ for (const remedy of ['retry', 'delete'] as const) {
     t.equal(action.runs, 0);
     await ref[remedy]();
     await cluster.advance();
-    if (remedy === 'delete') t.match(await process.count(), { suspended: 0, waiting: 0 });
+    if (remedy === 'delete') t.match(await process.count(), { suspended: 0, waiting: 1 });
     else t.equal((await ref.getSnapshot()).context.n, 8);
   });
 }

@@ -142,7 +142,7 @@ test('a result whose step fails is kept, so a restart does not repeat the promis
   step.isFixed = true;
   t.equal((await second.get('1').retry()).value, 'answered');
   await t.rejects(second.get('2').skip(), { code: 'REFUSED', message: /succeeded.*force: true/ });
-  t.equal((await second.get('2').skip({ force: true })).value, 'sorry');
+  t.equal((await second.get('2').skip({ force: true }))?.value, 'sorry');
   const { error } = (await second.get('2').getSnapshot()).context;
   t.match(error.message, /^the actor 'ask' succeeded, but skip\(\) has dropped its result/);
   t.same(calls, ['1', '2']);
@@ -185,7 +185,7 @@ for (const delayMs of [0, 3 * LEASE_MS]) {
       [['SUSPENDED', 'bad']],
     );
     t.same([...running.keys()].sort(), ['a', 'c']);
-    if (delayMs === 0) t.equal((await process.get('bad').skip()).value, 'sorry');
+    if (delayMs === 0) t.equal((await process.get('bad').skip())?.value, 'sorry');
     else {
       await process.get('bad').retry();
       await cluster.advance();
@@ -286,7 +286,7 @@ for (const command of ['retry', 'skip'] as const) {
       it.create('2');
       setImmediate(it.reconnect);
     });
-    t.equal((await atLimit).value, command === 'retry' ? 'closed' : 'open');
+    t.equal((await atLimit)?.value, command === 'retry' ? 'closed' : 'open');
   });
 }
 

@@ -10,10 +10,15 @@ import {
 } from '../../../actors/durable/protocol.js';
 import { instanceRef } from '../../../src/entry/durable.js';
 import { deleteInstance, type ShardWriter } from '../../../src/services/durable/api/delegation.js';
+import { instanceMetrics } from '../../../src/services/durable/api/durable-metrics.js';
+import { previewOf, viewsOf } from '../../../src/services/durable/api/queries.js';
+import { RETRYING } from '../../../src/services/durable/definition.js';
+import { readerOf } from '../../../src/services/durable/host/calls.js';
 import {
   deploy,
   errorCodes,
   fail,
+  GO,
   Jobs,
   LEASE_MS,
   note,
@@ -37,10 +42,10 @@ async function start(options: Untyped = {}, cluster = new TestCluster()) {
     ({ event }: Untyped) => instanceRef('m', '1', { create: event.create ?? false }),
     ({ event }: Untyped) => event.message,
   );
-  const check = assign(({ context }: Untyped) => (context.input === 'bad' ? fail() : {}));
+  const check = ({ context }: Untyped) => (context.input === 'bad' ? fail() : {});
   const machine = createMachine({
     context: ({ input }: Untyped) => ({ input }),
-    entry: [...(options.repeatActions === undefined ? [] : [() => hooks.onEntry()]), check],
+    entry: options.repeatActions === undefined ? assign(check) : [() => hooks.onEntry(), check],
     initial: 'open',
     on: { relay: { actions: relay }, end: '.done', work: '.working', ...NOTED },
     states: { open: {}, working: { invoke: { src: 'job' } }, done: { type: 'final' } },
@@ -53,6 +58,32 @@ async function start(options: Untyped = {}, cluster = new TestCluster()) {
   };
   const waiting = async (): Promise<number> => (await process.count()).waiting;
   return { cluster, process, machine, jobs, hooks, post, waiting, ref: process.get('1') };
+}
+
+/** Runs `conclave instances delete m 1`. */
+function deleteByCommand(cluster: TestCluster, options?: { force: boolean }): Promise<void> {
+  const ask: Untyped = async (shard: number, operation: Untyped, request: Untyped) => {
+    return cluster.store.ask(shard, operation, request);
+  };
+  const store = { host: 'cli', shards: 1, showsPlaceholders: true, ask } as ShardWriter;
+  const deadline = { timeoutMs: 0, signal: new AbortController().signal };
+  return deleteInstance(store, 'm/1', deadline, options);
+}
+
+/** The options that leave a failed creation in each status, without and with a plain action. */
+const FAILED_CREATIONS = [
+  ['retrying', {}],
+  ['retrying', { repeatActions: true }],
+  ['suspended', { maxAttempts: 1 }],
+  ['suspended', { repeatActions: false }],
+] as const;
+
+/** The message `a` waits, and the message `b` has failed to create the instance. */
+async function startFailedCreation(options: Untyped) {
+  const started = await start(options);
+  await started.post('a');
+  await started.post('b', { input: 'bad' });
+  return started;
 }
 
 test('messages wait visibly for their recipient, without any work for a worker', async (t) => {
@@ -196,14 +227,9 @@ test('only a forced delete of an operator drops the messages of a missing instan
   const expected = storedView(cluster).version;
   t.match(cluster.store.ask(0, TRACKED_COMMIT, { ...commit, expected }), { status: 'done' });
   t.equal(await waiting(), 1, 'the delete() of a host of cluster version 6 keeps them');
-  const ask: Untyped = async (shard: number, operation: Untyped, request: Untyped) => {
-    return cluster.store.ask(shard, operation, request);
-  };
-  const store = { host: 'cli', shards: 1, showsPlaceholders: true, ask } as ShardWriter;
-  const deadline = { timeoutMs: 0, signal: new AbortController().signal };
-  await t.rejects(deleteInstance(store, 'm/1', deadline), { code: 'NOT_FOUND', message: /force/ });
+  await t.rejects(deleteByCommand(cluster), { code: 'NOT_FOUND', message: /force/ });
   t.equal(await waiting(), 1);
-  await deleteInstance(store, 'm/1', deadline, { force: true });
+  await deleteByCommand(cluster, { force: true });
   await process.create('1');
   t.same(await notesOf(process), []);
 });
@@ -243,11 +269,110 @@ test('a creation that fails keeps the messages', async (t) => {
     await post('poison', { input: 'bad' });
     await post('b');
     t.match(await ref.suspension(), /a bug/);
-    await t.rejects(ref.skip(), { code: 'NOT_FOUND' });
+    t.equal(await ref.skip(), undefined);
     await cluster.advance(LEASE_MS);
     await process.create('1');
     t.same(await notesOf(process), ['a', 'b'], 'skip() drops only the message that has failed');
   }
+});
+
+test('a call can create an instance that a message has failed to create', async (t) => {
+  for (const [status, options] of FAILED_CREATIONS) {
+    for (const via of ['create', 'send']) {
+      const { cluster, process, hooks, ref } = await startFailedCreation(options);
+      let entries = 0;
+      hooks.onEntry = () => void entries++;
+      await t.rejects(ref.getSnapshot(), { message: /create it with a valid input.*a bug/ });
+      await t.rejects(process.create('1', 'bad'), { message: /^m\/1 was not created/ });
+      await cluster.advance();
+      t.match(await process.count(), { [status]: 1 }, 'a bad input changes nothing');
+      if (via === 'create') await process.create('1', 7);
+      await ref.send({ type: 'c' }, { create: { input: 7 } });
+      t.same((await ref.getSnapshot()).context, { input: 7, notes: [...'abc'] });
+      t.match(await process.count(), { total: 2, [status]: 0, waiting: 0 });
+      t.equal(entries, 'repeatActions' in options ? 2 : 0, 'only the two calls run the action');
+    }
+  }
+});
+
+test('a call does not repeat the actions of a message that a crash has interrupted', async (t) => {
+  const { cluster, process, machine, hooks, post } = await start({ repeatActions: false });
+  hooks.onEntry = process.kill;
+  await post('a', true);
+  hooks.onEntry = () => {};
+  const next = await deploy(cluster, machine);
+  t.equal((await next.count()).waiting, 1, 'the instance is visible while it is locked');
+  await cluster.advance(3 * LEASE_MS);
+  await t.rejects(next.create('1'), { code: 'SUSPENDED', message: /retry\(\) or skip\(\): / });
+  await next.get('1').retry();
+  t.same(await notesOf(next), ['a']);
+});
+
+test('only a forced delete drops the messages of a failed creation', async (t) => {
+  for (const [status, options] of FAILED_CREATIONS) {
+    for (const isForced of [false, true]) {
+      const { cluster, process, ref } = await startFailedCreation(options);
+      await t.rejects(ref.delete(), { code: 'NOT_FOUND' });
+      await t.rejects(deleteByCommand(cluster), { code: 'NOT_FOUND', message: /force/ });
+      t.match(await process.count(), { [status]: 1 });
+      if (isForced) await deleteByCommand(cluster, { force: true });
+      await process.create('1');
+      t.same(await notesOf(process), isForced ? [] : ['a', 'b']);
+    }
+  }
+});
+
+test('a shard keeps the messages when an older host deletes a failed creation', async (t) => {
+  const { cluster } = await startFailedCreation({ maxAttempts: 1 });
+  const { version: expected, inbox } = storedView(cluster);
+  const commit = { ...PLAIN_COMMIT, host: 'an old host', key: 'm/1', record: '', expected };
+  t.match(cluster.store.ask(0, TRACKED_COMMIT, commit), { status: 'done' });
+  t.same([inbox.length, storedView(cluster).inbox], [2, inbox]);
+});
+
+test('skip() resolves although the instance stays missing', async (t) => {
+  for (const [, options] of FAILED_CREATIONS) {
+    const { process, post, waiting, ref } = await startFailedCreation(options);
+    await post('c', { input: 'bad' });
+    t.equal(await ref.skip(), undefined, 'the next message fails too');
+    t.equal(await ref.skip(), undefined, 'no other message can create the instance');
+    t.equal(await waiting(), 1);
+    await process.create('1');
+    t.same(await notesOf(process), ['a']);
+  }
+});
+
+test('count and list show a creation that is being retried', async (t) => {
+  const { process } = await startFailedCreation({});
+  const { backend } = process;
+  for (const isIndexStale of [false, true]) {
+    t.match(await process.count(isIndexStale), { total: 2, retrying: 1, waiting: 0 });
+    const keys: string[] = [];
+    const query = { backend, machine: 'm', options: {}, isIndexStale };
+    for await (const { view } of viewsOf(query, [RETRYING])) {
+      keys.push(view.key);
+      t.throws(() => previewOf(backend.host, view), { code: 'STEP_FAILED', message: /a bug/ });
+    }
+    t.same(keys, ['m/1']);
+  }
+});
+
+test('the metrics show the messages to a misspelled machine', async (t) => {
+  const cluster = new TestCluster();
+  const post = (id: string, create: boolean) => sendTo(instanceRef('mm', id, { create }), GO);
+  const process = await deploy(
+    cluster,
+    createMachine({ entry: [post('1', false), post('2', true)] }),
+  );
+  await process.create('from');
+  await cluster.advance();
+  const metrics = instanceMetrics(readerOf(process.backend, {}));
+  await metrics.refresh?.();
+  const waiting: unknown[] = [];
+  metrics.collect((name, value, labels) => {
+    if (name === 'durable_waiting_instances' && value !== 0) waiting.push([labels, value]);
+  });
+  t.same(waiting, [[{ machine: 'mm' }, 2]]);
 });
 
 test('a creation that a crash undoes keeps the messages', async (t) => {

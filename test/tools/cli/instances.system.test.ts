@@ -199,7 +199,7 @@ test('instances: a message to a misspelled machine can be found and deleted', as
   });
   t.match(await run('list ordr'), { instances: [{ id: '1', status: 'waiting' }] });
   t.match(await run('show ordr 1'), { code: 0, status: 'waiting' });
-  t.match(await run('delete ordr 1'), { code: 0, status: 'deleted' });
+  t.match(await run('delete ordr 1 --force'), { code: 0, status: 'deleted' });
   t.same(await run('list ordr'), { code: 0, instances: [], waiting: {} });
   await durable.store.kill(durable.store.leader());
   const runProcess = commandFor(['--data', dataDir], conclave);

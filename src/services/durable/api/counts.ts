@@ -38,7 +38,10 @@ export interface InstanceCounts<Path extends string = string> {
   readonly failed: number;
   /** The instances that wait for `retry()` or `skip()`. They too count only in `total`. */
   readonly suspended: number;
-  /** The instances that refuse events until a failed step succeeds. They count in `states` too. */
+  /**
+   * The instances that refuse events until a failed step succeeds. They count in `states` too,
+   * unless that step is their creation.
+   */
   readonly retrying: number;
   /**
    * The instances with a promise that has failed, and that the option `retries` runs again. They

@@ -9,13 +9,13 @@ import {
   COMMIT,
   idOf,
   keyOf,
+  lacksState,
   machineOf,
   PLAIN_COMMIT,
   READ,
   shardOf,
   type View,
 } from '../../../../actors/durable/protocol.js';
-import { awaitsCreation } from '../../../../actors/durable/rows.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { performance, sleep } from '../../../runtime/support/timers.js';
 import { COMMANDS } from '../definition.js';
@@ -94,7 +94,7 @@ export async function deleteInstance(
   const isDeleted = await poll(deadline, async () => {
     const view = await readInstance(store, key);
     if (hasValidLock(view)) return false;
-    if (!force && awaitsCreation(view.record, view.inbox)) {
+    if (!force && lacksState(view.record) && view.inbox.length > 0) {
       throw notFound(key, 'messages wait for it; create it, or add --force to drop them');
     }
     const commit = { key, expected: view.version, record: '', conflicts: conflicts++ };
@@ -132,7 +132,7 @@ export async function delegate(
     const view = await read(store, key).catch(() => undefined);
     if (view === undefined || [record, TAKEN, ''].includes(view.record)) return false;
     const { error } = decode(view.record) as Outcome;
-    // Skipping the only message that could create an instance leaves no instance.
+    // A worker of 0.9.0 reports `NOT_FOUND` after it has skipped the only creating message.
     if (error === undefined || (call.type === 'skip' && error.code === 'NOT_FOUND')) return true;
     throw instanceError(target, error.code, error.message);
   });

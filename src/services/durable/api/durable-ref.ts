@@ -87,6 +87,8 @@ export interface PendingTimer {
 
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
 const SEND_OPTIONS = { ...CALL_OPTIONS, idempotencyKey: 0, strict: 0, create: 0 };
+/** The errors of a read while the instance is missing, or its creation is failing. */
+const NO_INSTANCE: readonly string[] = ['NOT_FOUND', 'STEP_FAILED', 'SUSPENDED'];
 
 /**
  * One instance of a machine. The handle holds no state, so it is cheap to create. A machine can
@@ -164,7 +166,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   /**
    * Deletes the instance, cancels its timers and stops its jobs. No exit action runs. If the
    * instance is stuck, this also drops the messages that wait for it. Rejects with `NOT_FOUND` if
-   * the instance is missing, and then keeps those messages.
+   * the instance is missing or a message has failed to create it, and then keeps those messages.
    */
   delete(options?: RequestOptions): Promise<void> {
     return call(this.#backend, this.#key, options, () => {
@@ -201,8 +203,11 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    * Continues a suspended instance without the failed work. A timer, message or event is dropped.
    * A promise or callback fails, so that the machine takes its `onError`. If the promise has
    * succeeded, the call rejects with `REFUSED`, unless `force` is set.
+   *
+   * Resolves with undefined if the instance does not exist afterwards, because the dropped message
+   * was meant to create it.
    */
-  async skip(options?: SkipOptions): Promise<SnapshotFrom<Machine>> {
+  async skip(options?: SkipOptions): Promise<SnapshotFrom<Machine> | undefined> {
     checkCallOptions('skip', options, { ...CALL_OPTIONS, force: BOOLEAN });
     const { record } = await this.#read(options);
     if (!isSkippable(headerOf(record), stateOf(record) !== '')) {
@@ -212,7 +217,11 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     const failureId = failureIdOf(headerOf(record));
     const isForced = options?.force === true;
     await call(this.#backend, this.#key, options, () => ({ type: 'skip', failureId, isForced }));
-    return this.#snapshotAfter('skip', options);
+    return this.#snapshotAfter('skip', options).catch((error: unknown) => {
+      const lacksInstance = error instanceof ConclaveError && NO_INSTANCE.includes(error.code);
+      if (stateOf(record) === '' && lacksInstance) return undefined;
+      throw error;
+    });
   }
 
   /** The command is committed, so no error may say that the call has had no effect. */

@@ -12,7 +12,7 @@ import { loadFailure, notFound, skipRefused } from '../instance-errors.js';
 import { failureIdOf, isBlocked, keysOnlyRecord, recordOf, withHeader } from '../record/header.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
 import { DEFERRED } from '../xstate/deferred.js';
-import { createCallOf, encodeCall } from '../xstate/pending-calls.js';
+import { createCallOf, encodeCall, type StepRequest } from '../xstate/pending-calls.js';
 import { checkLoadable, loadTree, storedWorkOf, upgradeBeforeFailure } from '../xstate/record.js';
 import { deadlineOf } from '../xstate/timers.js';
 import { BATCH_BYTES, type Request, type Result } from './calls.js';
@@ -132,9 +132,14 @@ export class Batch {
     return this.#seal();
   }
 
-  /** A delete must work even if the record cannot be loaded. A placeholder is no instance. */
+  /**
+   * A delete must work even if the record cannot be loaded. A placeholder is no instance, even
+   * after a message has tried to create it.
+   */
   #delete(): this {
-    const exists = this.#view.record !== '' && this.#view.record !== PLACEHOLDER;
+    const { record } = this.#view;
+    const hasOnlyMessages = lacksState(record) && this.header.pending[0]?.type === 'message';
+    const exists = record !== '' && record !== PLACEHOLDER && !hasOnlyMessages;
     this.draft.tree = undefined;
     this.isDelete = true;
     if (exists) this.record = '';
@@ -170,6 +175,9 @@ export class Batch {
     // Stored pending steps are committed one by one.
     const steps = this.lifecycle.stored.pending.length > 1 ? 1 : pending.length;
     this.#beforeLock = this.header;
+    // A call creates the suspended instance. The suspension returns if that call fails.
+    const isSuspended = this.header.hold?.type === 'suspended';
+    if (isSuspended && this.lifecycle.awaitsInput) this.lifecycle.send({ type: 'retried' });
     this.lifecycle.send({ type: 'actionsFound', pending, steps, token, jitter, holder });
     if (this.header.hold?.type !== 'locked') throw new Error('a blocked instance has taken a step');
     return this.#seal();
@@ -313,7 +321,8 @@ export class Batch {
       const isStep = type === 'create' || type === 'send' || type === 'signal';
       if (!isStep) return blocker ?? notFound(this.#options.key);
       const creation = this.#mayHideMessages ? createCallOf(request) : undefined;
-      error = blocker ?? steps.apply(creation ?? request)?.error;
+      if (creation && this.lifecycle.awaitsInput) error = this.#createInsteadOfMessage(creation);
+      else error = blocker ?? steps.apply(creation ?? request)?.error;
     } else if (type === 'create') return undefined;
     else if (type === 'signal') error = steps.applyOrStore(tree, request.signal);
     else if (type === 'send' && steps.isDuplicate(request)) error = steps.reuseOfKey(request);
@@ -321,6 +330,14 @@ export class Batch {
     else if (type === 'check') error = blocker;
     else if (type === 'recovery') recordProbation(steps, tree, request.phase);
     return error ?? draft.tree?.snapshot;
+  }
+
+  /** A success ends the attempts of the failed message, which stays in its place in the inbox. */
+  #createInsteadOfMessage(creation: StepRequest): ConclaveError | undefined {
+    const failure = this.steps.apply(creation);
+    if (failure !== undefined || this.draft.needsLock) return failure?.error;
+    this.lifecycle.send({ type: 'skipped', pending: [], error: '' });
+    return undefined;
   }
 
   /** Handles a request that does not take the waiting steps first. */

@@ -7,8 +7,8 @@ import {
   stepInstance,
 } from '../../../../machines/durable/instance.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
-import { backingOff, suspended } from '../instance-errors.js';
-import { ERROR_CHARS_MAX, headerOf, isSkippable } from '../record/header.js';
+import { backingOff, creatorFailed, suspended } from '../instance-errors.js';
+import { ERROR_CHARS_MAX, hasFailedCreator, headerOf, isSkippable } from '../record/header.js';
 import type { Request } from './calls.js';
 import type { Draft, StepFailure } from './draft.js';
 
@@ -41,6 +41,11 @@ export class Lifecycle {
     return this.#header.beforeFailure !== undefined;
   }
 
+  /** Whether a message has failed to create the instance, so that a call may create it instead. */
+  get awaitsInput(): boolean {
+    return hasFailedCreator(this.#header) && this.#draft.load() === undefined;
+  }
+
   send(event: InstanceEvent, header = this.#header): void {
     const context = { header, policy: this.#policy, view: this.#draft.view };
     const [next, effects] = stepInstance(context, event);
@@ -67,7 +72,7 @@ export class Lifecycle {
     const { hold } = this.#header;
     if (hold?.type === 'suspended') this.blocker = this.#suspension(hold.error);
     else if (this.#isBackingOff(hold) && (hold.mustWait || !requests.some(triesEarly))) {
-      this.blocker = backingOff(this.#policy.key, hold.error);
+      this.blocker = this.#backoff(hold.error, this.#header.pending[0]);
     }
   }
 
@@ -80,7 +85,7 @@ export class Lifecycle {
   stepFailed(step: PendingStep, failure: StepFailure): void {
     const { ranActions, isBackpressure = false } = failure;
     const error = failure.error.message.slice(0, ERROR_CHARS_MAX);
-    this.blocker = backingOff(this.#policy.key, error);
+    this.blocker = this.#backoff(error, step);
     if (!this.counts(failure)) return;
     this.errors.push(failure.error);
     if (this.#draft.mode === 'trial') return;
@@ -91,7 +96,14 @@ export class Lifecycle {
     return hold?.type === 'backoff' && this.#draft.view.nowMicros < hold.untilMicros;
   }
 
+  #backoff(reason: string, step: PendingStep | undefined): ConclaveError {
+    const { key } = this.#policy;
+    const isCreator = step?.type === 'message' && this.#draft.load() === undefined;
+    return isCreator ? creatorFailed(key, reason, 'retrying') : backingOff(key, reason);
+  }
+
   #suspension(reason: string): ConclaveError {
+    if (this.awaitsInput) return creatorFailed(this.#policy.key, reason, 'suspended');
     const hasState = this.#draft.load() !== undefined;
     return suspended(this.#policy.key, reason, isSkippable(this.#header, hasState));
   }

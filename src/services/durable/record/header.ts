@@ -86,9 +86,11 @@ export function isBlocked({ pending, hold }: RecordHeader): boolean {
   return pending.length > 0 || hold !== undefined;
 }
 
-/** False for a missing instance, and during a creation unless that is suspended. */
+/** False for a missing instance, and during a creation unless that is retrying or suspended. */
 export function isVisible(record: string): boolean {
-  return stateOf(record) !== '' || suspensionOf(headerOf(record)) !== undefined;
+  if (stateOf(record) !== '') return true;
+  const header = headerOf(record);
+  return header.hold?.type === 'backoff' || suspensionOf(header) !== undefined;
 }
 
 interface IndexMarks {
@@ -103,11 +105,12 @@ export function indexedStateOf(
   { isRetryingPromise, hasSetAside }: IndexMarks = {},
 ): string {
   const prefix = suspensionOf(header) !== undefined && SUSPENDED;
-  if (snapshot === undefined) return prefix || CREATING;
+  const isBackingOff = header.hold?.type === 'backoff';
+  if (snapshot === undefined) return prefix || (isBackingOff ? RETRYING : CREATING);
   const paths = indexPathsOf(snapshot.value, snapshot.status === 'error' ? FAILED : prefix);
   const isRetrying = isRetryingPromise && !prefix && snapshot.status === 'active';
   const end = (hasSetAside ? `\n${SET_ASIDE}` : '') + (isRetrying ? RETRYING_PROMISE : '');
-  if (!prefix && header.hold?.type === 'backoff') return [...paths, RETRYING].join('\n') + end;
+  if (!prefix && isBackingOff) return [...paths, RETRYING].join('\n') + end;
   // This runs in every step, and `join` is slow even for one item.
   return (paths.length === 1 ? (paths[0] as string) : paths.join('\n')) + end;
 }
@@ -115,6 +118,16 @@ export function indexedStateOf(
 /** `skip()` can drop a message that fails to create its recipient, but no other creation. */
 export function isSkippable({ pending }: RecordHeader, hasState: boolean): boolean {
   return hasState || pending[0]?.type === 'message';
+}
+
+/**
+ * For a record without a state: whether a message has failed to create the instance, so that a call
+ * may create it instead. An interrupted lock is excluded, because the plain actions of the waiting
+ * messages may have run.
+ */
+export function hasFailedCreator({ pending, hold }: RecordHeader): boolean {
+  if (pending[0]?.type !== 'message') return false;
+  return hold?.type === 'backoff' || (hold?.type === 'suspended' && hold.interrupted === undefined);
 }
 
 /** Identifies the failed work that `skip()` would drop. */

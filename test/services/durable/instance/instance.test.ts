@@ -235,7 +235,7 @@ test('an instance that finishes drops its waiting steps', async (t) => {
   await ref.send(later(GO, 100));
   for (const event of [BAD, { type: 'end' }, BAD]) await sender.send(post('1', event));
   await cluster.advance();
-  t.equal((await ref.skip()).status, 'done');
+  t.equal((await ref.skip())?.status, 'done');
   const { record, inbox, version } = storedView(cluster);
   await Promise.all([ref.send(GO), ref.retry(), ref.skip(), cluster.advance(LEASE_MS)]);
   t.same([headerOf(record).pending, inbox, await ref.timers()], [[], [], []]);
