@@ -2,7 +2,6 @@
 
 import { relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { isMainThread } from 'node:worker_threads';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { firstUserFrame } from '../../runtime/loader/frames.js';
 import { loadModule } from '../../runtime/loader/load.js';
@@ -22,7 +21,7 @@ import { installSandbox } from './sim-sandbox.js';
 import { type SystemSearch, searchOf } from './sim-system.js';
 
 redirectOutput();
-if (!isMainThread) installSandbox(onForbiddenIo);
+installSandbox(onForbiddenIo);
 
 /** The exhaustive search reports its progress at most this often, apart from each new bound. */
 const PROGRESS_MS = 100;
@@ -42,7 +41,8 @@ export interface Inspection {
 
 /** The entry point for `inspectModule`. Rejects if the module cannot be simulated. */
 export async function inspect(url: string): Promise<Inspection> {
-  await loadScenario(url);
+  // A state machine runs a few operations here. A refusal of their I/O explains any failure.
+  await loadScenario(url).finally(throwLateProblem);
   const module = await loadModule(url);
   const system = systemOf(module);
   if (system !== undefined) return { search: searchOf(system) };

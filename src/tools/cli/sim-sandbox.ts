@@ -67,7 +67,8 @@ function forbidConnections(forbid: Forbid): void {
   forbid(globalThis, ['fetch'], 'opens a connection');
   forbid(net.Socket.prototype, ['connect'], 'opens a connection');
   forbid(net.Server.prototype, ['listen'], 'listens for connections');
-  forbid(net.Socket.prototype, ['write', 'end'], 'writes to a connection');
+  const isConnection: Test = (_, self) => self !== process.stdout && self !== process.stderr;
+  forbid(net.Socket.prototype, ['write', 'end'], 'writes to a connection', isConnection);
   forbid(dgram.Socket.prototype, ['bind', 'send'], 'uses a UDP socket');
   // A session writes to its socket natively, and Node.js does not export the class of a session.
   const { connect } = http2;

@@ -1,4 +1,5 @@
 /** Runs a user's state machine on simulated Raft replicas, under all faults. */
+
 import { encode } from '../../../actors/codec/positional.js';
 import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
@@ -13,6 +14,7 @@ import { inMemoryReplica } from '../scenarios/memory-snapshots.js';
 import { CheckedGroup } from '../scenarios/raft/checked-group.js';
 import { connectClient } from '../scenarios/sim-client.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
+import { inSandbox } from '../sim/user-steps.js';
 import {
   type Call,
   CheckedMachine,
@@ -76,12 +78,14 @@ export function replicatedScenario(load: () => MachineModule): Scenario {
 function assertSomeOperationSucceeds(load: () => MachineModule): void {
   let example: string | undefined;
   for (let seed = 0; seed < TRIAL_SEEDS; seed++) {
-    const machine = new PlainMachine(load().create());
+    const { create } = load();
+    const machine = new PlainMachine(inSandbox({ what: 'the state machine' }, create));
     const calls = callsOf(load, stream(seed, 'calls'));
     for (const [at, { method, argument, text }] of calls.entries()) {
       if (method !== 'apply') continue;
       const context = { index: at + 1, timeMicros: 1000 * START_MS + at * SECOND, offsetMicros: 0 };
-      const [isDone, value] = decodeStructured(machine.apply(argument, context)) as unknown[];
+      const reply = inSandbox({ what: 'apply()' }, () => machine.apply(argument, context));
+      const [isDone, value] = decodeStructured(reply) as unknown[];
       if (isDone) return;
       example ??= `${text} threw: ${value}`;
     }

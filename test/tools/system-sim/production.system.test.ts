@@ -66,7 +66,8 @@ test('sim: an action does no real I/O, even if it catches the error or waits fir
     t.same([code, written], [1, []], body);
     t.match(all, new RegExp(`the action 'mail' ${deed}.*stubs: \\{ 'mail'`, 's'));
   }
-  const { code, written } = await sim(t, systemWith(WRITE), '--exhaustive');
+  const atStart = systemWith(WRITE).replace("initial: 'open'", "initial: 'paid'");
+  const { code, written } = await sim(t, atStart, '--exhaustive');
   t.same([code, written, connections], [1, [], 0]);
 });
 
@@ -108,6 +109,8 @@ test('sim: durable statecharts and state machines do no real I/O either', async 
   const replicated = await sim(t, machine, ...FEW);
   t.same([replicated.code, replicated.written], [1, []]);
   t.match(replicated.all, /apply\(\) changes a file/);
+  const printing = await sim(t, machine.replace(WRITE, "console.log('paid');"), '--seed', '1');
+  t.equal(printing.code, 0, printing.all);
 });
 
 test('sim: a step that depends on a variable of the module fails the search', async (t) => {
