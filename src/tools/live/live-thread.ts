@@ -5,6 +5,7 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import { WebSocketServer } from 'ws';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { joinProcessClock, SystemClock } from '../../runtime/host/clock.js';
 import { EventHub } from '../../runtime/host/event-hub.js';
@@ -49,8 +50,12 @@ class LiveThread {
   #exhibit: Exhibit | undefined;
   #clock: SystemClock | undefined;
   #events: EventHub | undefined;
+  /** The connection for the toolbar's buttons. */
   #commands: CommandClient | undefined;
+  /** Each browser's command box has its own connection, because `MULTI` or `SELECT` changes it. */
+  readonly #commandBoxes = new Map<number, CommandClient>();
   #testClients: TestClients | undefined;
+  #cleanup = Promise.resolve('no test clients are running');
   /** The test clients' operations so far. `#newOperations` holds those not yet sent. */
   readonly #operations = new OperationLog();
   #newOperations: HistoryOperation[] = [];
@@ -119,9 +124,10 @@ class LiveThread {
       case 'close':
         for (const browser of this.#browsers.values()) browser.close();
         this.#events?.close();
-        this.#testClients?.stop();
-        this.#commands?.close();
-        void this.#server?.close().then(() => this.#owner.close());
+        for (const client of [this.#commands, ...this.#commandBoxes.values()]) client?.close();
+        void Promise.all([this.#stopTestClients(), this.#server?.close()]).then(() =>
+          this.#owner.close(),
+        );
         break;
     }
   }
@@ -200,10 +206,11 @@ class LiveThread {
 
   #left(browser: number): void {
     this.#browsers.delete(browser);
+    this.#commandBoxes.get(browser)?.close();
+    this.#commandBoxes.delete(browser);
     if (this.#browsers.size > 0 || this.#boot.hasHistory) return;
     this.#roster.forget();
-    this.#testClients?.stop();
-    this.#testClients = undefined;
+    void this.#stopTestClients();
     this.#send({ type: 'deserted' });
   }
 
@@ -215,7 +222,7 @@ class LiveThread {
       );
     const isForPort = deed.type === 'ask' && deed.request.type !== 'job' && this.#commands;
     if (!this.#boot.allowFaults) this.#answer(browser, id, NO_FAULTS);
-    else if (deed.type === 'command') void answer(this.#command(deed.line));
+    else if (deed.type === 'command') void answer(this.#command(browser, deed.line));
     else if (isForPort) void answer(this.#ask(deed));
     else this.#send({ type: 'do', browser, id, action: deed });
   }
@@ -224,22 +231,33 @@ class LiveThread {
     if (request.type === 'clients') return this.#toggleTestClients(request['isOn'] === true);
     const words = commandFor(request, this.#exhibit?.commands?.shards ?? 1);
     if (words === undefined) throw new RangeError(`the store does not support '${request.type}'`);
-    return `${words.join(' ')}: ${await this.#command(words)}`;
+    const reply = await this.#commands?.words(words).catch((cause: unknown) => {
+      // A Redis error begins with its code, which the user of a button does not need.
+      throw new RangeError(messageOf(cause).replace(/^[A-Z_]+ /, 'Refused: '), { cause });
+    });
+    return `${words.join(' ')}: ${reply}`;
   }
 
-  async #command(given: string | readonly (string | number)[]): Promise<string> {
-    if (this.#commands === undefined) throw new RangeError(NO_COMMANDS);
-    return typeof given === 'string' ? this.#commands.line(given) : this.#commands.words(given);
+  async #command(browser: number, line: string): Promise<string> {
+    const port = this.#exhibit?.commands;
+    if (port === undefined) throw new RangeError(NO_COMMANDS);
+    return getOrAdd(this.#commandBoxes, browser, () => new CommandClient(port)).line(line);
+  }
+
+  /** Resolves with a status message when the latest test clients have deleted their keys. */
+  #stopTestClients(): Promise<string> {
+    this.#cleanup = this.#testClients?.stop() ?? this.#cleanup;
+    this.#testClients = undefined;
+    return this.#cleanup;
   }
 
   /** Starts or stops the test clients. Returns a status message. */
-  #toggleTestClients(isOn: boolean): string {
+  async #toggleTestClients(isOn: boolean): Promise<string> {
     const port = this.#exhibit?.commands;
     const clock = this.#clock;
     if (port === undefined || clock === undefined) return NO_COMMANDS;
-    this.#testClients?.stop();
-    this.#testClients = undefined;
-    if (!isOn) return 'stopped the test clients';
+    const stopped = this.#stopTestClients();
+    if (!isOn) return stopped;
     const onOperation = (operation: HistoryOperation): void => {
       this.#operations.add(operation);
       this.#newOperations.push(operation);

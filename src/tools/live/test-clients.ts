@@ -5,7 +5,7 @@
  */
 
 import type { Micros } from '../../../actors/ports.js';
-import { sleep, unixMs } from '../../runtime/support/timers.js';
+import { performance, sleep, unixMs } from '../../runtime/support/timers.js';
 import type { HistoryOperation } from '../sim/history.js';
 import { CommandClient } from './command-client.js';
 import type { CommandPort } from './live-protocol.js';
@@ -22,6 +22,8 @@ const OPERATIONS_OF_KEYS = 500;
 /** The pause between a client's operations, which keeps the load on the store negligible. */
 const THINK_MS = 60;
 const RETRY_MS = 100;
+/** After a stop, the clients wait this long for an unavailable store. Their keys then stay. */
+const CLEANUP_MS_MAX = 60_000;
 const NANOS = 1_000;
 
 export interface TestClientsOptions {
@@ -39,25 +41,37 @@ export class TestClients {
   /** A prefix that makes this run's keys and sessions unique. */
   readonly #run = `page:${unixMs().toString(36)}`;
   #count = 0;
-  #isOver = false;
+  readonly #loops: readonly Promise<void>[];
+  readonly #keys = new Set<string>();
+  /** Infinity until the clients are stopped. */
+  #deadlineMs = Infinity;
 
   constructor(options: TestClientsOptions) {
     this.#options = options;
     this.#clients = Array.from({ length: TEST_CLIENTS }, () => new CommandClient(options.port));
-    for (const [at, client] of this.#clients.entries()) void this.#use(client, `client-${at + 1}`);
+    this.#loops = this.#clients.map((client, at) => this.#use(client, `client-${at + 1}`));
   }
 
-  /** Stops the clients. Operations in flight stay without a result. */
-  stop(): void {
-    this.#isOver = true;
+  /** Stops the clients, and deletes their keys. Resolves with a message for the user. */
+  async stop(): Promise<string> {
+    this.#deadlineMs = performance.now() + CLEANUP_MS_MAX;
+    // A put that is still in flight would create its key again.
+    await Promise.all(this.#loops);
+    const [first] = this.#clients as [CommandClient];
+    const replies = await Promise.all(
+      [...this.#keys].map((key) => this.#send(first, ['DEL', key])),
+    );
     for (const client of this.#clients) client.close();
+    if (!replies.includes(undefined)) return 'stopped the test clients, and deleted their keys';
+    return `stopped the test clients, but the store is unavailable; delete the keys ${this.#run}:* later`;
   }
 
   async #use(client: CommandClient, name: string): Promise<void> {
-    for (let number = 1; !this.#isOver; number++) {
+    for (let number = 1; this.#deadlineMs === Infinity; number++) {
       const generation = Math.floor(this.#count++ / OPERATIONS_OF_KEYS);
       const key = `${this.#run}:${generation}:${KEYS[number % KEYS.length]}`;
       if (number % 3 === 0) {
+        this.#keys.add(key);
         const value = `${name}.${number}`;
         const session = ['CONCLAVE.SESSION', `${this.#run}:${name}`, number];
         const words = [...session, 'SET', key, value];
@@ -67,19 +81,23 @@ export class TestClients {
     }
   }
 
-  /** Retries until there is a reply, or until the clients are stopped. */
   async #perform(client: CommandClient, asked: Asked, words: Words): Promise<void> {
     const { now, onOperation } = this.#options;
     const call = now() * NANOS;
     onOperation({ ...asked, result: null, call, return: null });
-    while (!this.#isOver) {
+    const reply = await this.#send(client, words);
+    if (reply === undefined) return;
+    const read = asked.op === 'get' ? { value: reply === '(nil)' ? null : reply } : {};
+    onOperation({ ...asked, result: { ok: true, ...read }, call, return: now() * NANOS });
+  }
+
+  /** Retries until there is a reply. Returns undefined if the cleanup has timed out. */
+  async #send(client: CommandClient, words: Words): Promise<string | undefined> {
+    while (performance.now() < this.#deadlineMs) {
       const reply = await client.words(words).catch(() => undefined);
-      if (reply !== undefined) {
-        const read = asked.op === 'get' ? { value: reply === '(nil)' ? null : reply } : {};
-        onOperation({ ...asked, result: { ok: true, ...read }, call, return: now() * NANOS });
-        return;
-      }
+      if (reply !== undefined) return reply;
       await sleep(RETRY_MS);
     }
+    return undefined;
   }
 }

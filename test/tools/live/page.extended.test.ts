@@ -5,8 +5,9 @@ import { type Test, test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { until } from '../../until.js';
 import { served } from '../cli/served.js';
-import { inChromium, openBrowser, openPage, PAGE } from '../viz/chromium.js';
+import { inChromium, openBrowser, openPage, PAGE, reload } from '../viz/chromium.js';
 import { clickInMenu } from '../viz/controls.js';
+import { BrowserLine } from './browser-line.js';
 
 async function watched(t: Test, ...more: readonly string[]) {
   const words = ['--port', '0', '--allow-faults', '--data', join(t.testdir(), 'data')];
@@ -23,6 +24,22 @@ const TOLD = { state: 'attached' } as const;
 /** Playwright's own way would need `eval`, which the page forbids. */
 function untilInPage(page: Page, expression: string): Promise<void> {
   return until(() => page.evaluate(expression));
+}
+
+/** The chart is that of the group's first node while there is no leader. */
+async function checkReloadAfterKills(page: Page): Promise<void> {
+  const says = (selector: string, hasText: RegExp) => page.locator(selector, { hasText }).waitFor();
+  await page.locator('.node[data-actor="g1n1"]').click();
+  await page.keyboard.press('k');
+  await page.locator('.node.down[data-actor="g1n1"]').waitFor();
+  await page.locator('.node.leader').waitFor();
+  await reload(page);
+  await says('.failover', /was elected .* went down/);
+  await page.getByRole('button', { name: 'kill the leader' }).click();
+  await says('.chart-caption .down', /n1, n[23]/);
+  await page.locator('svg.chart').waitFor();
+  await page.getByRole('button', { name: 'restart 2 nodes' }).click();
+  await page.locator('.node.down').first().waitFor({ state: 'detached' });
 }
 
 test('live page: see a leader, kill it, see the next one', inChromium, async (t) => {
@@ -62,6 +79,7 @@ test('live page: see a leader, kill it, see the next one', inChromium, async (t)
   await page.locator('.link.cut').first().waitFor({ state: 'attached' });
   await page.keyboard.press('h');
   await page.locator('.link.cut').first().waitFor({ state: 'detached' });
+  await checkReloadAfterKills(page);
   // A page that is still open would complain that it cannot connect again.
   await page.close();
   t.equal((await server.stop('SIGTERM')).code, 0);
@@ -87,9 +105,10 @@ test('live page: groups join and leave, shards move, members change', inChromium
   await page.keyboard.press('Escape');
   await press('group 1 leaves');
   await chipsOf(2).nth(3).waitFor();
+  await page.locator('[data-id="group 1"]').waitFor({ state: 'detached' });
 
   await press('Raft roles');
-  await press('group 2');
+  await page.locator('.live-bar button', { hasText: 'group 1' }).waitFor({ state: 'detached' });
   const follower = page.locator('.node.follower[data-actor^="g2"]').first();
   const name = (await follower.getAttribute('data-actor')) ?? '';
   await follower.click();
@@ -107,6 +126,8 @@ test('live page: groups join and leave, shards move, members change', inChromium
 
 test('live page: shows message contents and the consistency verdict', inChromium, async (t) => {
   const { server, page } = await watched(t, '--groups', '1');
+  const other = await BrowserLine.join(new URL(page.url()));
+  t.match(await other.do(1, { type: 'command', line: 'multi' }), { text: 'OK' });
   const say = async (): Promise<void> => {
     await page.getByLabel('A command for the store').fill('set greeting hello');
     await page.keyboard.press('Enter');
@@ -144,6 +165,9 @@ test('live page: shows message contents and the consistency verdict', inChromium
   await page.locator('.verdict', { hasText: /kv: \d+ operations, linearizable/ }).waitFor();
   await page.getByRole('button', { name: 'Stop test clients' }).click();
   await page.getByRole('button', { name: 'Start test clients' }).waitFor();
+  await page.locator('#status', { hasText: 'deleted their keys' }).waitFor(TOLD);
+  t.match(await other.do(2, { type: 'command', line: 'discard' }), { text: 'OK' });
+  t.match(await other.do(3, { type: 'command', line: 'keys *' }), { text: /^1\) greeting$/ });
   // A page that is still open would complain that it cannot connect again.
   await page.close();
   t.equal((await server.stop('SIGTERM')).code, 0);

@@ -183,6 +183,18 @@ test('live player: a failover under load has its exact time and rate', async (t)
   t.equal(operationRate({ ...now, time: 9_000_000 }, recording.actors), 0);
 });
 
+test('live player: a paused leader gives an election time, which outlasts its resume', async (t) => {
+  const recording = new Recording();
+  const elect = { type: 'transition', event: 'voteResult', from: { role: 'candidate' } } as const;
+  recording.record(0, 'g1n1', replica('leader', 0));
+  recording.record(100_000, 'g1n1', { type: 'pause' });
+  recording.record(180_000, 'g1n2', { ...elect, to: { role: 'leader' } });
+  recording.record(500_000, 'g1n1', { type: 'resume' });
+  recording.record(510_000, 'g1n1', replica('follower', 0));
+  const failover = failoverOf({ recording, position: recording.length }, recording.actors);
+  t.equal(failover?.text, 'g1n2 was elected 80 ms after g1n1 was paused');
+});
+
 test('live player: a gap between samples does not raise the rate', async (t) => {
   const recording = new Recording();
   recording.record(0, 'g1n1', replica('leader', 0));

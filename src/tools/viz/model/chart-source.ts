@@ -6,8 +6,9 @@ import { CHARTS } from '../../../../machines/charts.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
 import { isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { ChartSource } from './chart-events.js';
+import { isJobActor, isReplicaOfStore } from './groups.js';
 import { isRaftValue } from './raft-node.js';
-import type { Moment } from './reach.js';
+import { type Moment, peersOf } from './reach.js';
 import type { Recording } from './recording.js';
 import { isCoordinator, isWorker } from './tasks.js';
 
@@ -32,7 +33,11 @@ export function chartOfActor(
   // A user's Raft may have the same id as a built-in chart.
   if (isOwnSnapshot(snapshot ?? remains)) return machine && chartOfMachine(machine);
   if (machine !== undefined) return builtInChart(machine.id ?? '') ?? chartOfMachine(machine);
-  if (isRaftValue(value)) return builtInChart('raft');
+  // A node that was already down when the recording began has reported no chart, unlike its peers.
+  const peers = isJobActor(actor) ? [] : peersOf({ recording, position }, actor);
+  const peer = peers.find((it) => recording.chartOf(it));
+  if (peer !== undefined) return recording.chartOf(peer);
+  if (isRaftValue(value) || isReplicaOfStore(actor)) return builtInChart('raft');
   if (isWorker(actor)) return builtInChart('mr-worker');
   return isCoordinator(actor) ? builtInChart('job') : undefined;
 }

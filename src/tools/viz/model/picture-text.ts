@@ -80,6 +80,12 @@ export function troubleText(moment: Moment, names: readonly Address[]): string {
   return `${faults.length} ${new Set(faults).size === 1 ? faults[0] : 'faulty'}`;
 }
 
+/** True for a group on threads that has left its store, and has stopped its replicas. */
+export function hasLeft({ recording, position }: Moment, names: readonly Address[]): boolean {
+  const states = names.map((name) => recording.stateOf(name, position));
+  return states.some((it) => it.hasStopped) && states.every(({ status }) => status === 'down');
+}
+
 /** Empty for a group that is in the newest configuration. */
 export function membershipText({ shards }: ShardsOverview, group: GroupOverview): string {
   if (group.isMember) return '';

@@ -535,6 +535,8 @@ export class Recording implements Recorder {
     const remains = last ?? before?.remains;
     this.#set(actor, position, { status: 'down', hasStopped, value: null, snapshot, remains });
     this.entries.forgetProposals(actor);
+    const shards = hasStopped ? this.#threadShards.noteStop(actor) : undefined;
+    if (shards !== undefined) this.#setShards(position, shards);
     if (this.isSimulated || !this.#isJobCoordinator(actor)) return;
     // A killed worker ends with its job. The next job has a new worker of the same name.
     for (const worker of this.actors.filter(isWorker)) {

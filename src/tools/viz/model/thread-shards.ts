@@ -35,6 +35,15 @@ export class ThreadShards {
     return this.#view();
   }
 
+  /** Call this when a replica stops. Returns the new overview if its group has left the store. */
+  noteStop(actor: Address): ShardsOverview | undefined {
+    const gid = this.#samples.get(actor)?.gid;
+    const isMember = this.#controller?.newest.groups.some((it) => it.gid === gid);
+    if (gid === undefined || isMember !== false) return undefined;
+    this.#groups.delete(gid);
+    return this.#view();
+  }
+
   #updateController(shown: ShownController): void {
     const { newest, complete } = shown;
     const known = this.#controller;

@@ -2,9 +2,10 @@
 
 import { VISITOR } from '../../scenarios/shards/manual-client.js';
 import { type ActorState, hasCrashed } from '../model/actor-state.js';
-import { groupTitle } from '../model/groups.js';
+import { groupTitle, shortName } from '../model/groups.js';
 import { healingActions } from '../model/healing.js';
 import { LivePlayer } from '../model/live-player.js';
+import { faultOf } from '../model/picture-text.js';
 import { configurationAround, coordinatorAt, isIsolated, nodeAt } from '../model/reach.js';
 import { isOwnScenario } from '../model/scenarios.js';
 import { splitOf } from '../model/split.js';
@@ -12,7 +13,14 @@ import { outcomeOf } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { button, h, set } from './dom.js';
-import { focusedGroup, isAboutJob, isKeyValueLab, leaderOf, liveTabOf } from './focus.js';
+import {
+  actorsShown,
+  focusedGroup,
+  isAboutJob,
+  isKeyValueLab,
+  leaderOf,
+  liveTabOf,
+} from './focus.js';
 import { isJobRunning, jobActions } from './job-actions.js';
 import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
 import { messageActions, nextMessageButton } from './message-actions.js';
@@ -151,6 +159,7 @@ function keyOf(app: App): string {
     state,
     JSON.stringify(recording.linksAt(position)),
     recording.actors.length,
+    crashedNodes(app),
     recording.flights.reliableActors.size,
     player.refusalOf('kill'),
     hasRaftNodes(app),
@@ -208,6 +217,7 @@ function storeFaults(app: App): HTMLElement[] {
   };
   return [
     h('span', { class: 'button-set' }, 'kill leader of', ...kills),
+    ...restartButton(app),
     ...(app.picture === undefined ? [] : [actionButton('drop replies', undefined, drop)]),
     healButton(app),
   ];
@@ -270,7 +280,7 @@ function systemActions(app: App): (HTMLElement | string)[] {
     ),
     ...(isAboutJob(app) ? jobActions(app) : []),
     ...(canMove ? [moveButton(app)] : []),
-    ...(hasRaftNodes(app) ? [killLeader(app)] : []),
+    ...(hasRaftNodes(app) ? [killLeader(app), ...restartButton(app)] : []),
     ...(isStore ? groupActions(app, shards) : []),
     ...(shards === undefined ? [actionButton('split in two', undefined, () => split(app))] : []),
     ...lossOfAll(app),
@@ -307,6 +317,23 @@ function killLeader(app: App): HTMLElement {
   return prefix === '' || app.simulated === undefined
     ? mainButton(label, kill)
     : actionButton(label, undefined, kill);
+}
+
+/** Returns the Raft nodes of the open live tab that are down. */
+function crashedNodes(app: App): string[] {
+  const names = liveTabOf(app) === undefined || isAboutJob(app) ? [] : actorsShown(app);
+  return names.filter((name) => faultOf(app.player, name) === 'down');
+}
+
+function restartButton(app: App): HTMLElement[] {
+  const names = crashedNodes(app);
+  const [first] = names;
+  if (first === undefined) return [];
+  const restart = (): void => {
+    for (const actor of names) app.act({ type: 'restart', actor });
+  };
+  const label = `restart ${names.length === 1 ? shortName(first) : `${names.length} nodes`}`;
+  return [actionButton(label, undefined, restart)];
 }
 
 function hasRaftNodes({ player }: App): boolean {

@@ -2,6 +2,7 @@
 import { chartOfActor } from '../model/chart-source.js';
 import { groupPrefix, groupsOf, isJobActor, isReplicaOfStore } from '../model/groups.js';
 import { LivePlayer } from '../model/live-player.js';
+import { hasLeft } from '../model/picture-text.js';
 import { latestLeader, nodeAt } from '../model/reach.js';
 import { isCoordinator } from '../model/tasks.js';
 import type { App, LiveTab } from './app.js';
@@ -47,8 +48,9 @@ export function focusedGroup(app: App): {
   if (groups.size < 2) return { prefix: '', names: actors };
   const isRemembered = liveTabOf(app) !== undefined && app.selection.type !== 'shard';
   const chosen = isRemembered ? app.liveChoice.group : chosenPrefix(app);
+  const isShown = (it: string) => groups.has(it) && !hasLeft(app.player, groups.get(it) ?? []);
   const stores = [...groups.keys()].filter((prefix) => /^g\d+n$/.test(prefix));
-  const prefix = groups.has(chosen) ? chosen : (stores[0] ?? '');
+  const prefix = isShown(chosen) ? chosen : (stores.find(isShown) ?? stores[0] ?? '');
   return { prefix, names: groups.get(prefix) ?? actors };
 }
 

@@ -7,10 +7,12 @@ import {
   isReplicaOfStore,
   serverLabel,
 } from '../model/groups.js';
-import { troubleText } from '../model/picture-text.js';
+import { LivePlayer } from '../model/live-player.js';
+import { hasLeft, troubleText } from '../model/picture-text.js';
 import type { App, View } from './app.js';
 import { button, h, set, setText } from './dom.js';
 import { actorsShown, focusedGroup, liveTabOf } from './focus.js';
+import { remember, remembered } from './preferences.js';
 
 /** The store's tab shows an election time for this long. */
 const FAILOVER_MICROS = 10_000_000;
@@ -39,7 +41,9 @@ export class LiveBar implements View {
     if (this.#element.hidden) return;
     const { player } = app;
     const { actors, servers } = player.recording;
-    const groups = [...groupsOf(actors.filter((name) => !isJobActor(name)))];
+    const groups = [...groupsOf(actors.filter((name) => !isJobActor(name)))].filter(
+      ([, names]) => !hasLeft(player, names),
+    );
     const away = servers.names.filter((it) => servers.isUnreachable(it, player.position));
     const key = JSON.stringify([groups.map(([prefix]) => prefix), servers.names, away]);
     if (key !== this.#drawn) {
@@ -60,8 +64,19 @@ export class LiveBar implements View {
     );
     const { position = 0, text = '' } = failovers.sort((a, b) => b.position - a.position)[0] ?? {};
     const isRecent = player.time < player.recording.timeOf(position) + FAILOVER_MICROS;
-    setText(this.#failover, tab === 'raft' || isRecent ? text : '');
+    if (tab === 'raft') setText(this.#failover, latestFailover(app, text));
+    else setText(this.#failover, isRecent ? text : '');
   }
+}
+
+/** Keeps the election time of the present, because a reload or a full recording loses its events. */
+function latestFailover(app: App, measured: string): string {
+  const { player } = app;
+  if (!(player instanceof LivePlayer) || player.line === undefined || !player.isAtEnd)
+    return measured;
+  const key = `conclave-failover ${player.header.seed} ${focusedGroup(app).prefix}`;
+  if (measured !== '') remember(key, measured, 'sessionStorage');
+  return measured || (remembered(key, 'sessionStorage') ?? '');
 }
 
 function serverChip(server: string, away: readonly string[]): HTMLElement {

@@ -1,16 +1,19 @@
-/** Values that outlast a visit. `localStorage` may be unavailable in a page opened from a file. */
+/** Values that outlast a page load. Storage may be unavailable in a page opened from a file. */
 
-export function remembered(key: string): string | null {
+/** `sessionStorage` ends with the browser's tab. */
+type StorageName = 'localStorage' | 'sessionStorage';
+
+export function remembered(key: string, storage: StorageName = 'localStorage'): string | null {
   try {
-    return localStorage.getItem(key);
+    return window[storage].getItem(key);
   } catch {
     return null;
   }
 }
 
-export function remember(key: string, value: string): void {
+export function remember(key: string, value: string, storage: StorageName = 'localStorage'): void {
   try {
-    localStorage.setItem(key, value);
+    window[storage].setItem(key, value);
   } catch {
     // Without storage, the next visit starts with the defaults.
   }
