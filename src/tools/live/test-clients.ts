@@ -63,7 +63,8 @@ export class TestClients {
     );
     for (const client of this.#clients) client.close();
     if (!replies.includes(undefined)) return 'stopped the test clients, and deleted their keys';
-    return `stopped the test clients, but the store is unavailable; delete the keys ${this.#run}:* later`;
+    const advice = `delete the keys ${this.#run}:* later`;
+    return `stopped the test clients, but the store is unavailable; ${advice}`;
   }
 
   async #use(client: CommandClient, name: string): Promise<void> {

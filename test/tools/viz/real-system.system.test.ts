@@ -166,6 +166,8 @@ tap.test(
     await shows(page, '.contexts tr', /helper.*asked 20/);
     await shows(page, '[data-actor="payments"] .term', 'complete');
 
+    // The run plays on after the drop, and the timer must fire before the duplicate arrives.
+    await page.evaluate('conclave.setSpeed(0.01)');
     for (const key of ['Home', 'n', 'd']) await page.keyboard.press(key);
     await page.click('[data-actor="asker"]');
     await click(page, 'time out');

@@ -33,8 +33,8 @@ export function failoverOf(
   const took = durationText(recording.timeOf(won.at) - recording.timeOf(lost.at));
   // Without the transition's own event, a later sample has shown the new leader.
   const time = won.event === undefined ? `at most ${took}` : took;
-  const text = `${shortName(won.name)} was elected ${time} after ${shortName(lost.name)} ${lost.cause}`;
-  return { position: won.at, text };
+  const fault = `${shortName(lost.name)} ${lost.cause}`;
+  return { position: won.at, text: `${shortName(won.name)} was elected ${time} after ${fault}` };
 }
 
 function exitOf({ events }: Recording, { name, at }: Omit<Loss, 'cause'>): Loss {

@@ -106,7 +106,7 @@ export class App {
     // Messages go above the playback controls, whose height depends on the window's width.
     const transport = byId('transport');
     new ResizeObserver(() => {
-      status.style.setProperty('--transport-height', `${transport.offsetHeight}px`);
+      document.body.style.setProperty('--transport-height', `${transport.offsetHeight}px`);
     }).observe(transport);
   }
 

@@ -2,7 +2,7 @@
 
 import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
 import type { ChartSource } from '../model/chart-events.js';
-import { statesOfChart } from '../model/chart-events.js';
+import { isSendable, statesOfChart } from '../model/chart-events.js';
 import { countLabel } from '../model/chart-scene.js';
 import { initialPaths } from '../model/receivers.js';
 import type { Recording } from '../model/recording.js';
@@ -40,10 +40,17 @@ export function machineChartOf(source: ChartSource, recording: Recording, frame:
     }),
     badges,
     foldEvents,
-    // The user begins with an event of these states.
-    keepEvents: initialPaths(model.root),
+    keepEvents: statesWithFirstEvent(model),
   });
   return { model, layoutOptions, isLarge: isLargeChart(source) };
+}
+
+/** Returns the initial states, and also the root if only the root handles a user's event there. */
+function statesWithFirstEvent({ root }: ChartModel): string[] {
+  const paths = initialPaths(root);
+  const inner = statesOf(root).filter((it) => it !== root && paths.includes(it.path));
+  const hasEvent = inner.some((it) => it.transitions.some(({ event }) => isSendable(event)));
+  return hasEvent ? inner.map(({ path }) => path) : paths;
 }
 
 /** Uses the chart's template, if `build/chart-templates.mjs` has made one. */

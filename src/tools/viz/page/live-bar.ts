@@ -69,7 +69,7 @@ export class LiveBar implements View {
   }
 }
 
-/** Keeps the election time of the present, because a reload or a full recording loses its events. */
+/** Stores the latest election time, because a reload or a full recording loses its events. */
 function latestFailover(app: App, measured: string): string {
   const { player } = app;
   if (!(player instanceof LivePlayer) || player.line === undefined || !player.isAtEnd)
