@@ -92,9 +92,11 @@ test('sim: an action cannot write to a stream or a session that the module has o
 test('sim: an action may print and read, and a stub replaces an action by its name', async (t) => {
   const reading = "console.log('paid'); fs.readFileSync(new URL(import.meta.url));";
   t.match(await sim(t, systemWith(reading), ...FEW), { code: 0 });
-  const stubbed = await sim(t, systemWith(WRITE, 'stubs: { mail: () => {} }'));
-  t.same([stubbed.code, stubbed.written], [0, []]);
-  t.notMatch(stubbed.all, /never ran/);
+  for (const words of [['--exhaustive'], FEW]) {
+    const stubbed = await sim(t, systemWith(WRITE, 'stubs: { mail: () => {} }'), ...words);
+    t.same([stubbed.code, stubbed.written], [0, []]);
+    t.notMatch(stubbed.all, /never ran/);
+  }
 });
 
 test('sim: durable statecharts and state machines do no real I/O either', async (t) => {
@@ -102,7 +104,7 @@ test('sim: durable statecharts and state machines do no real I/O either', async 
   t.same([durable.code, durable.written], [1, []]);
   t.match(durable.all, /the action 'mail' changes a file/);
   const stubs = 'export const stubs = { mail: () => {} };';
-  const stubbed = await sim(t, workflowWith(WRITE, stubs), ...FEW);
+  const stubbed = await sim(t, workflowWith(WRITE, stubs), '--seed', '1');
   t.same([stubbed.code, stubbed.written], [0, []]);
   const machine = `export default () => ({ apply() { ${WRITE} }, snapshot: () => 0, restore() {} });
     export const operations = () => [{ add: 1 }];`;
@@ -184,7 +186,9 @@ test('sim: a request with create: false creates no member', async (t) => {
       invariant: (_, { families }) => [...families.order.values()].every((it) => it.context.items > 0),
     });`;
   t.match(await sim(t, source(''), '--exhaustive'), { code: 1 });
-  t.match(await sim(t, source('create: false')), { code: 0 });
+  for (const words of [['--exhaustive'], FEW]) {
+    t.match(await sim(t, source('create: false'), ...words), { code: 0 });
+  }
 });
 
 test('sim: only true meets eventually, and the failure has the result', async (t) => {
