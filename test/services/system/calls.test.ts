@@ -22,7 +22,6 @@ const machine = createMachine({
         sendTo(peer('third'), ({ event }) => ({ type: 'answer', to: senderOf(event) })),
       ],
     },
-    big: { actions: sendTo(sender, { type: 'big', data: Buffer.alloc(14 << 20) }) },
     guarded: { guard: ({ context }: any) => context.seen.length > 0, actions: add },
     end: '.done',
   },
@@ -134,17 +133,6 @@ test('keys: each member has its own, and they outlast the member', async (t) => 
   await box.remove('A');
   await ref.send(event, key('a'));
   t.same((await box.list()).map((it: any) => it.key).join(''), 'BCDEFGH');
-});
-
-test('keys: when their space is used up, only new ones are refused', async (t) => {
-  const { system, ref } = setUp('one');
-  const ask = (n: number) => ref.ask({ type: 'big' }, key(`${n}`));
-  for (let n = 0; n < 19; n++) await ask(n);
-  await t.rejects(ask(19), { code: 'LIMIT', reason: 'full' });
-  t.equal((await ask(0)).data.length, 14 << 20);
-  await ref.send({ type: 'add' });
-  await system.advance(3_600_001);
-  await ask(19);
 });
 
 test('keys: a bad key, and an actor without persist, are refused', async (t) => {

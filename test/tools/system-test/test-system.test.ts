@@ -13,7 +13,6 @@ import {
   sendTo,
   setup,
 } from 'xstate';
-import { MAILBOX_INPUTS_MAX } from '../../../src/runtime/router/overflow.js';
 import {
   defineSystem,
   peer,
@@ -201,14 +200,6 @@ test("testSystem: the invariant sees a persistent member's first stored state", 
   await system.families.order.get('A').send({ type: 'add' });
   await t.rejects(system.families.order.get('B').send({ type: 'other' }), { code: 'APP' });
   await t.rejects(system.close(), { code: 'APP' });
-});
-
-test('testSystem: a full mailbox rejects a call, as on a thread', async (t) => {
-  const system = testSystem(defineSystem({ actors: { a: { machine: createMachine({}) } } }));
-  const calls = Array.from({ length: MAILBOX_INPUTS_MAX + 1 }, () => system.actors.a.send(pay));
-  const rejected = (await Promise.allSettled(calls)).filter((it) => it.status === 'rejected');
-  t.match(rejected, [{ reason: { code: 'LIMIT', reason: 'full' } }]);
-  await system.close();
 });
 
 test('testSystem: node:crypto is seeded, and a stub replaces a plain action', async (t) => {

@@ -3,7 +3,7 @@
  * transitions and resolves the actions. This file supplies its actor scope, which runs plain
  * actions and turns the built-in ones into effects. It also tracks the pending timers and invokes.
  *
- * `test/services/system/generated.test.ts` checks that the result agrees with `createActor`.
+ * `test/services/system/generated.system.test.ts` compares the result with `createActor`.
  */
 import type { AnyEventObject, AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
 import type { Address, Micros } from '../../../../actors/ports.js';
