@@ -8,6 +8,7 @@
  *
  * All promise callbacks run between two pieces of work, so a stub's promise takes no virtual time.
  */
+import { Fifo } from '../../../actors/fifo.js';
 import type { Micros } from '../../../actors/ports.js';
 import { Simulation } from '../sim/simulation.js';
 import { EPOCH_MS } from '../system-sim/clock.js';
@@ -31,7 +32,7 @@ export class Scheduler {
   readonly #onEndless: () => void;
   readonly #tasks: Task[] = [];
   /** A set, because `shift` is slow for a long array. */
-  readonly #testTasks = new Set<Task>();
+  readonly #testTasks = new Fifo<Task>();
   /** The sum of all calls of `advance`. */
   #target: Micros = 0;
   #chain = 0;
@@ -57,7 +58,7 @@ export class Scheduler {
 
   /** Schedules work of the test, which runs when the actors have nothing left to do now. */
   whenSettled(task: Task): void {
-    this.#testTasks.add(task);
+    this.#testTasks.push(task);
     void this.run();
   }
 
@@ -102,15 +103,13 @@ export class Scheduler {
   /** Starts a new chain of messages. Returns false if no work is left. */
   #runNext(): boolean {
     const { kernel } = this.sim;
-    const [task] = this.#testTasks;
-    const limit = task === undefined ? this.#target : this.now();
+    const limit = this.#testTasks.length === 0 ? this.#target : this.now();
     const start = limit - (limit % RESOLUTION_MICROS);
     this.#chain = 0;
     if ((kernel.nextAt() ?? Infinity) < start + RESOLUTION_MICROS) return kernel.step();
     kernel.passTo(start);
-    if (task === undefined) return false;
-    this.#testTasks.delete(task);
-    task();
-    return true;
+    const task = this.#testTasks.shift();
+    task?.();
+    return task !== undefined;
   }
 }
