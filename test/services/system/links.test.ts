@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines have no types.
 import { type Test, test } from 'tap';
 import { assign, createMachine, emit, enqueueActions, fromPromise, sendTo } from 'xstate';
-import { defineSystem, member, peer } from '../../../src/services/system/index.js';
+import { defineSystem, peer } from '../../../src/services/system/index.js';
 import { testSystem } from '../../../src/tools/system-test/index.js';
 
 /** Passes on each event in `events` to the address `to`. */
