@@ -54,7 +54,7 @@ kill -9, and restart
 GET /orders/42?until=paid 200 {"state":"paid","cents":1999}
 POST /orders/42/ship 200 {"state":"shipped","cents":1999}
 POST /orders/43/pay 404 {"error":"the instance order/43 does not exist; create it first"}
-GET /orders 200 {"total":1,"failed":0,"suspended":0,"retrying":0,"retryingPromise":0,"states":${states}}
+GET /orders 200 {"total":1,"failed":0,"suspended":0,"retrying":0,"retryingPromise":0,"waiting":0,"states":${states}}
 charges: [{"order":"42","cents":1999}]
 `,
   );

@@ -136,12 +136,14 @@ test('startReplicated with join: three processes', async (t) => {
   writeFileSync(join(folder, 'helper.mjs'), '// edited');
   const refusal = await start(lost).then(String, ({ message }: Error) => message);
   await at(lost).kill();
-  await start(lost, first, { codeVersion: /codeVersion: '(\w+)'/.exec(refusal)?.[1] });
+  const override = { codeVersion: /codeVersion: '(\w+)'/.exec(refusal)?.[1] };
+  await start(lost, first, override);
   t.same(await at(lost).call('read'), expected, 'the stored name joins servers that set no name');
   writeFileSync(join(folder, 'helper.mjs'), '');
 
   await Promise.all(all.map((name) => at(name).kill()));
-  await Promise.all(all.map((name) => start(name)));
+  // The edited code has run on that server, so the original code counts as an edit there.
+  await Promise.all(all.map((name) => start(name, first, name === lost ? override : {})));
   t.same(await at(lost).call('read'), expected, 'kill -9 and restart of all servers');
 
   const remote = nodes.find((node) => serverOf(node) === 'c') as string;
