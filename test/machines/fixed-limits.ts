@@ -106,7 +106,9 @@ const ALLOCATION = `
   src/services/redis/store/keyspace/slabs.ts UNITS_PER_SLAB
   src/services/redis/store/keyspace/warm-memory.ts PAGE_BYTES
   src/services/system/calls/calls.ts #sweepAtSize
+  src/services/system/families/member-order.ts LEAF_MEMBERS_MAX
   src/services/system/messaging/flat-events.ts FIELDS_MAX FLAT_BYTES_MAX TEXT_LENGTH_MAX
+  src/services/system/stepping/pending-timers.ts SCANNED_MAX
   src/services/system/stepping/state-plans.ts PLANS_MAX
 `;
 

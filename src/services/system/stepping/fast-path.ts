@@ -7,7 +7,7 @@
  * `always`. If that is not enough, XState takes the step with the transitions that are already
  * selected. It also takes any later microsteps. No guard or action runs twice.
  *
- * `generated.test.ts` and `fast-path.test.ts` in `test/services/system/` check it against XState.
+ * `generated.system.test.ts` and `fast-path.system.test.ts` check it against XState.
  */
 import type {
   AnyEventObject,
