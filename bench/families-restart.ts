@@ -22,4 +22,4 @@ const restart: FamilyRestart = {
   done: members.filter(({ status }) => status === 'done').length,
 };
 await system.close();
-process.send?.(restart, undefined, undefined, () => process.disconnect());
+process.send?.(restart, undefined, undefined, () => process.disconnect?.());

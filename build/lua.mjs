@@ -10,7 +10,11 @@ import { preparedModule } from '../dist/src/services/redis/lua/module.js';
 
 const OUT = new URL('../dist/lua/', import.meta.url);
 const PACKAGE = 'wasmoon-lua5.1';
-/** The patches depend on the exact bytes of the module. */
+/**
+ * The patches depend on the exact bytes of the module. So do a script's count of steps and its use
+ * of memory, on which all replicas and every replay of a log must agree. The package therefore
+ * stays at 1.18.10: later versions contain the same Lua 5.1, compiled differently.
+ */
 const SHA256 = 'cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610';
 
 function findModule() {

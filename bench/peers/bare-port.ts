@@ -28,7 +28,7 @@ function commandsIn(chunk: Buffer): number {
 const server = createServer((socket) => {
   socket.setNoDelay(true);
   let reply = replies.set;
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     const count = commandsIn(chunk);
     if (chunk[0] === ASTERISK) {
       reply = chunk[NAME_AT] === 'G'.charCodeAt(0) ? replies.get : replies.set;

@@ -29,7 +29,7 @@ function replyTo([name, key, value]: Arguments): Reply {
 
 const server = createServer({ noDelay: true }, (socket) => {
   const parser = new RequestParser();
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     parser.push(chunk);
     for (let request = parser.next(); request !== undefined; request = parser.next()) {
       if (request instanceof Refusal) return void socket.destroy();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { setup } from 'xstate';
 import { Actor, type ActorHost } from '../../actors/actor.js';
@@ -178,7 +178,7 @@ test('actor: durable sends never overtake each other nor their writes, whatever 
     fc.record({ write: fc.boolean(), sends: fc.nat(2) }),
     fc.record({ sync: fc.nat(3) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const script: Record<string, readonly Effect[]> = {};
       const { actor, journal, deliver } = stage(script, 'later');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import {
   forEachPacked,
@@ -17,12 +17,12 @@ function entriesOf(cache: LogCache, first: number, last: number): [number, strin
   return entries;
 }
 
-test('log cache: returns any range of entries, unpacked or packed', (t) => {
+test('log cache: returns any range of entries, unpacked or packed', async () => {
   const blocks = fc.array(fc.array(fc.string({ maxLength: 70_000 }), { minLength: 1 }), {
     minLength: 1,
     maxLength: 8,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(blocks, fc.nat(), fc.nat(), (all, a, b) => {
       const cache = new LogCache();
       const texts = all.flat().map((text) => Buffer.from(text).toString('latin1'));
@@ -42,7 +42,6 @@ test('log cache: returns any range of entries, unpacked or packed', (t) => {
     }),
     { numRuns: 60, seed: 1 },
   );
-  t.end();
 });
 
 test('log cache: an empty range is empty, and a gap or a wrong count is refused', (t) => {
@@ -118,14 +117,14 @@ class Records implements LogArchive {
   }
 }
 
-test('log cache: matches a plain list after truncation, compaction and reset', (t) => {
+test('log cache: matches a plain list after truncation, compaction and reset', async () => {
   const step = fc.oneof(
     fc.record({ op: fc.constant('append' as const), n: fc.integer({ min: 1, max: 5 }) }),
     fc.record({ op: fc.constant('truncate' as const), n: fc.nat(6) }),
     fc.record({ op: fc.constant('compact' as const), n: fc.nat(6) }),
     fc.record({ op: fc.constant('reset' as const), n: fc.nat(3) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 40 }),
       fc.integer({ min: 1, max: 90_000 }),
@@ -176,7 +175,6 @@ test('log cache: matches a plain list after truncation, compaction and reset', (
     ),
     { numRuns: 100, seed: 2 },
   );
-  t.end();
 });
 
 test('log cache: old entries are read from the archive, once per chunk', (t) => {

@@ -10,7 +10,7 @@ import { freePorts } from '../store/bootstrap/fleet.js';
 import { until } from '../until.js';
 
 const PNPM = 'pnpm@12.31.0';
-const WEBPACK = 'webpack@5.114.4';
+const WEBPACK = 'webpack@5.114.6';
 const EXAMPLE = join(ROOT, 'examples/nextjs');
 const NEXT = 'node_modules/next/dist/bin/next';
 /** Replies with the state to which the order's timer leads. */

@@ -29,7 +29,7 @@ file.setTimeout(0);
 const NO_TIMEOUT = { timeout: 0 };
 const INSTALL = ['install', '--prefer-offline', '--no-audit', '--no-fund'];
 const PNPM = 'pnpm@12.31.0';
-const RUNNERS = ['vitest@4.1.12', 'tap@21.8.0', 'clock-mock@2.0.4'];
+const RUNNERS = ['vitest@5.1.2', 'tap@21.8.0', 'clock-mock@2.0.4'];
 
 const folder = mkdtempSync(join(tmpdir(), 'conclave-init-test-'));
 const clone = join(folder, 'clone');

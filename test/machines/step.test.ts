@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Test, test } from 'tap';
 import {
   type AnyStateMachine,
@@ -129,7 +129,7 @@ test('step: agrees with transition() on parallel, nested, history, guards and al
     fc.record({ type: fc.constant('add'), by: fc.integer({ min: 0, max: 8 }) }),
     fc.record({ type: fc.constantFrom('go', 'tick', 'inner', 'end', 'unknown') }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 40 }), (events) => {
       t.equal(firstDifference(rich, events), undefined);
     }),
@@ -195,7 +195,7 @@ const COUNTERS = {
   reducer: on('*', (context) => [{ n: context.n + 1 }, [{ type: 'said', n: context.n }]]),
 };
 
-function agreesOnGeneratedCharts(t: Test, count: unknown): void {
+async function agreesOnGeneratedCharts(t: Test, count: unknown): Promise<void> {
   const implementations = {
     guards: { isEven: ({ context }: { context: Context }) => context.n % 2 === 0 },
     actions: {
@@ -211,7 +211,7 @@ function agreesOnGeneratedCharts(t: Test, count: unknown): void {
   const events = fc.array(fc.constantFrom({ type: 'p' }, { type: 'q' }, { type: 'r' }), {
     maxLength: 15,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(root, events, (shape, sent) => {
       const body = bodyOf({ ...shape, targets: {}, looksAhead: false, reenter: false });
       const config = { context: { n: 0 }, ...body } as never;
@@ -223,11 +223,11 @@ function agreesOnGeneratedCharts(t: Test, count: unknown): void {
 }
 
 test('step: agrees with transition() on generated charts', async (t) => {
-  agreesOnGeneratedCharts(t, COUNTERS.assign);
+  await agreesOnGeneratedCharts(t, COUNTERS.assign);
 });
 
 test('step: agrees with transition() on generated charts of reducers', async (t) => {
-  agreesOnGeneratedCharts(t, COUNTERS.reducer);
+  await agreesOnGeneratedCharts(t, COUNTERS.reducer);
 });
 
 test('step: wildcards and both kinds of actions behave as in XState', async (t) => {

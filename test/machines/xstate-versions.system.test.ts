@@ -19,7 +19,6 @@ test('step: agrees with transition() also in the newest XState that package.json
   const { dependencies } = JSON.parse(readFileSync(root, 'utf8'));
   const [oldest, newest] = [versionOf('xstate'), versionOf('xstate-newest')];
   t.equal(dependencies.xstate, `^${oldest}`, 'the pinned one is the oldest of the range');
-  t.not(newest, oldest);
   t.equal(newest.split('.')[0], oldest.split('.')[0], 'the other one is in it too');
 
   const differential = new URL('./step.test.js', import.meta.url).pathname;

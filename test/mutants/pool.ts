@@ -38,7 +38,7 @@ export class MutantThread {
       this.#waiting.push(said);
       this.#wake();
     });
-    this.#worker.on('error', (error) => this.#over(error.message));
+    this.#worker.on('error', (error: Error) => this.#over(error.message));
     this.#worker.on('exit', (code) => this.#over(`the thread ended with ${code}`));
   }
 

@@ -19,7 +19,7 @@ export class SocketConnection implements Connection {
   /** Switches to `socket`, such as a TLS socket that wraps the previous one. */
   use(socket: Socket): void {
     this.#socket = socket;
-    socket.on('data', (bytes) => this.handler?.received(bytes));
+    socket.on('data', (bytes: Buffer) => this.handler?.received(bytes));
     socket.on('drain', () => this.handler?.drained());
     socket.on('error', (error) => {
       this.#error = error;

@@ -73,7 +73,8 @@ export class TaskPool<Task, Result> {
         signal?.removeEventListener('abort', pass);
       };
       if (signal?.aborted) pass();
-      const options = { transferList: [...transferList], signal: abort.signal };
+      // Piscina passes on an array, but infers its type from the wrong overload of `postMessage`.
+      const options = { transferList: [...transferList] as never, signal: abort.signal };
       let running: Promise<Result>;
       try {
         running = this.#pool.run(task, options);

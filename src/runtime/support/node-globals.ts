@@ -37,7 +37,7 @@ export function redirectBuiltIns(): void {
     randomBytes(size: number, callback?: () => void): unknown {
       return callback ? randomBytes(size, callback) : filled(randomBytes(size));
     },
-    randomFillSync(buffer: Uint8Array, offset = 0, size?: number): unknown {
+    randomFillSync(buffer: Uint8Array<ArrayBuffer>, offset = 0, size?: number): unknown {
       randomFillSync(buffer, offset, size);
       // An `ArrayBuffer` and a `DataView` count in bytes.
       const { byteOffset = 0, BYTES_PER_ELEMENT: unit = 1 } = buffer;
@@ -55,7 +55,7 @@ export function redirectBuiltIns(): void {
   syncBuiltinESMExports();
 }
 
-function filled(bytes: Buffer): Buffer {
+function filled(bytes: Buffer<ArrayBuffer>): Buffer {
   for (let at = 0; at < bytes.length; at += RANDOM_BYTES_MAX) {
     webcrypto.getRandomValues(bytes.subarray(at, at + RANDOM_BYTES_MAX));
   }

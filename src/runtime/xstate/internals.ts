@@ -16,7 +16,7 @@ import {
 } from 'xstate';
 
 /** The oldest version that package.json admits. */
-export const XSTATE_VERSION = '5.33.3';
+export const XSTATE_VERSION = '5.33.5';
 
 export const RUNNING = 1;
 export const STOPPED = 2;

@@ -30,7 +30,7 @@ const STEP_ENTRIES = 64;
 
 /** The channel to one owner of the node. */
 export interface FeedPort {
-  postMessage(message: FromNode, transfer: readonly ArrayBuffer[]): void;
+  postMessage(message: FromNode, transfer: ArrayBuffer[]): void;
 }
 
 interface Feed {

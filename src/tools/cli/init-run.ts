@@ -108,7 +108,7 @@ function manifestOf(folder: string, tarball: string, own: Manifest): object {
     },
     devDependencies: {
       '@types/node': own.devDependencies['@types/node'],
-      typescript: own.devDependencies['typescript'],
+      typescript: own.devDependencies['typescript-7']?.replace('npm:typescript@', ''),
     },
     // tsx needs esbuild, which works without its install script.
     allowScripts: { esbuild: false },

@@ -1,7 +1,7 @@
 /**
- * Parses the command line into a `Request`, without running anything. We use commander 14 because
- * it handles POSIX and GNU syntax, generates the help and suggests corrections. (Version 15 needs a
- * newer Node.js, and `util.parseArgs` has neither help nor subcommands.)
+ * Parses the command line into a `Request`, without running anything. We use commander because it
+ * handles POSIX and GNU syntax, generates the help and suggests corrections. (`util.parseArgs` has
+ * neither help nor subcommands.)
  */
 
 import { Command, CommanderError, Option } from 'commander';
@@ -180,7 +180,7 @@ function usageErrorOf(
   const [, guesses = relatedFlags(first, spec) ?? abbreviatedCommand(first, specs)] =
     /\(Did you mean (?:one of )?(.*)\?\)/.exec(rest.join(' ')) ?? [];
   const wrong = error.code === 'commander.help' ? 'no command was given' : first;
-  const parts = [wrong.replace(/\. Expected (\d+) arguments? but got (\d+)\.?$/, ' ($2, not $1)')];
+  const parts = [wrong.replace(/\. Expected (\d+) arguments? but got (\d+): .*$/, ' ($2, not $1)')];
   if (guesses !== undefined) parts.push(`did you mean '${guesses.replaceAll(', ', "' or '")}'?`);
   else if (spec !== undefined) parts.push(`usage: conclave ${spec.name} ${spec.usage}`);
   else parts.push(`the commands are ${specs.map(({ name }) => name).join(', ')}`);

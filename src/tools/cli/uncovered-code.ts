@@ -126,7 +126,7 @@ export class UncoveredCode {
     const text = this.#textOf(url);
     const places = new Places(url, text);
     const found: UncoveredBlock[] = [];
-    for (let from = known.indexOf(0); from >= 0; ) {
+    for (let from = known.indexOf(0); from >= 0;) {
       const next = known.indexOf(1, from);
       const to = next < 0 ? known.length : next;
       const trimmed = codeWithin(text.slice(from, to));
@@ -181,7 +181,7 @@ class Places {
       ? (JSON.parse(readFileSync(map, 'utf8')) as unknown)
       : undefined;
     const { sources = [], sourcesContent = [] } = (payload ?? {}) as Partial<SourceMapPayload>;
-    const [written = ''] = sources;
+    const written = sources[0] ?? '';
     const [source] = sourcesContent;
     this.#map = source === undefined ? undefined : new SourceMap(payload as SourceMapPayload);
     this.#lines = (source ?? text).split('\n');

@@ -184,7 +184,7 @@ export class LivePage {
     }
     this.#worker = worker;
     let failure: Error | undefined;
-    worker.on('error', (error) => {
+    worker.on('error', (error: Error) => {
       failure = error;
     });
     return new Promise((resolve, reject) => {

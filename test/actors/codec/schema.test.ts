@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { ByteReader, ByteWriter } from '../../../actors/codec/bytes.js';
 import {
@@ -14,7 +14,7 @@ import {
   union,
 } from '../../../actors/codec/schema.js';
 
-test('repeated and changing text, and byte strings, survive a round trip', (t) => {
+test('repeated and changing text, and byte strings, survive a round trip', async (t) => {
   const schema = list(struct({ name: repeatedText(), body: blob }));
   // The UTF-8 bytes of 'é' are the character codes of 'Ã©'.
   const name = fc.constantFrom('', 'a', 'ab', 'ba', 'é', 'Ã©');
@@ -24,8 +24,7 @@ test('repeated and changing text, and byte strings, survive a round trip', (t) =
     schema.write(writer, values);
     return JSON.stringify(schema.read(new ByteReader(writer.finish()))) === JSON.stringify(values);
   });
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }));
-  t.end();
+  await t.resolves(fc.assert(property, { seed: 1 }));
 });
 
 test('a union writes its code first, and rejects unknown codes and lists that are too long', (t) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { ByteWriter } from '../../../actors/codec/bytes.js';
 import { UnitReader } from '../../../actors/codec/unit-reader.js';
@@ -32,7 +32,7 @@ function unitsOf(bytes: Uint8Array, pieces: readonly number[], stopAt: number): 
   return found;
 }
 
-test('codec: units are read whole and in order, wherever their bytes are cut', (t) => {
+test('codec: units are read whole and in order, wherever their bytes are cut', async (t) => {
   const check = (sizes: readonly number[], pieces: readonly number[], stopAt: number): void => {
     const writer = new ByteWriter(100);
     for (const [at, size] of sizes.entries()) writer.bytes(new Uint8Array(size).fill(at + 1));
@@ -41,6 +41,5 @@ test('codec: units are read whole and in order, wherever their bytes are cut', (
     if (found.join() !== wanted.join()) throw new Error(`expected ${wanted}, found ${found}`);
   };
   const stopAt = fc.constantFrom(1, 3, 1000);
-  t.doesNotThrow(() => fc.assert(fc.property(lengths, cuts, stopAt, check), { seed: 1 }));
-  t.end();
+  await t.resolves(fc.assert(fc.property(lengths, cuts, stopAt, check), { seed: 1 }));
 });

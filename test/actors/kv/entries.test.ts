@@ -1,6 +1,6 @@
 /** Revisions, expiry, transactions and the change log, in the state machine of one shard. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';
 import {
@@ -178,8 +178,10 @@ test('a shard behaves like a map with a list of changes, across snapshots and mo
     'kv.chunkBytes': 40,
     'kv.expiriesPerEntry': 1,
   };
-  const property = fc.property(fc.array(STEP, { maxLength: 120, size: 'max' }), compareWithModel);
-  t.doesNotThrow(() => withLimitValues(limits, () => fc.assert(property, { numRuns: 60 })));
+  const property = fc.property(fc.array(STEP, { maxLength: 120, size: 'max' }), (steps) =>
+    withLimitValues(limits, () => compareWithModel(steps)),
+  );
+  await t.resolves(fc.assert(property, { numRuns: 60 }));
 });
 
 test('replicas that upgrade from different snapshots agree on revisions', async (t) => {
@@ -213,7 +215,7 @@ test('a restore raises all revisions, and refuses earlier positions', async (t) 
 
 test('lost revisions do not repeat, and only their positions are refused', async (t) => {
   const step = fc.record({ copy: fc.nat(), offsetMicros: fc.constantFrom(0, -5e6, 7000) });
-  const property = fc.property(fc.array(step), (steps) => {
+  const check = (steps: readonly { copy: number; offsetMicros: number }[]): void => {
     const shard = new ShardDriver();
     shard.apply(start());
     shard.put('k', 'first');
@@ -235,8 +237,11 @@ test('lost revisions do not repeat, and only their positions are refused', async
       issued.push(revision);
       copies.push({ snapshot: shard.snapshot(), kept: [...kept, revision] });
     }
-  });
-  t.doesNotThrow(() => withLimitValues({ 'kv.pageRecords': 1 }, () => fc.assert(property)));
+  };
+  const property = fc.property(fc.array(step), (steps) =>
+    withLimitValues({ 'kv.pageRecords': 1 }, () => check(steps)),
+  );
+  await t.resolves(fc.assert(property));
 });
 
 test('the shared first revision does not repeat if the start of counting is lost', async (t) => {
@@ -337,13 +342,14 @@ test('a watcher pages past the changes of other keys without decoding them', asy
 
 test('a prefix cover stays small, and never misses a key', async (t) => {
   const key = fc.string({ unit: fc.constantFrom(...'abc'), minLength: 1, maxLength: 6 });
-  const property = fc.property(fc.array(key), (keys) => {
+  const check = (keys: readonly string[]): boolean => {
     const cover = new PrefixCover();
     for (const [at, it] of keys.entries()) cover.add(it, at + 1);
     return cover.prefixes.length <= 3 && keys.every((it, at) => cover.mayHaveChanged(it, at));
-  });
+  };
   const limits = { 'kv.coverPrefixes': 3, 'kv.coverPrefixBytes': 4 };
-  t.doesNotThrow(() => withLimitValues(limits, () => fc.assert(property)));
+  const property = fc.property(fc.array(key), (keys) => withLimitValues(limits, () => check(keys)));
+  await t.resolves(fc.assert(property));
 });
 
 test('keys expire in bounded steps, and no operation sees an expired one', async (t) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { ByteWriter, concatenate } from '../../../actors/codec/bytes.js';
 import {
@@ -157,9 +157,9 @@ const command = fc.oneof(
   fc.nat(5).map((key) => encodeDelete(`k${key}`)),
 );
 
-test('kv: a snapshot is unaffected by commands that are applied while it is written', (t) => {
+test('kv: a snapshot is unaffected by commands that are applied while it is written', async (t) => {
   const steps = fc.array(fc.tuple(command, fc.nat(2)), { maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.nat(20), (all, from) => {
       const table = new Table(new KvMachine({ wholeBytesMax: 0, chunkBytes: 20 }));
       const still = new Table();
@@ -188,7 +188,6 @@ test('kv: a snapshot is unaffected by commands that are applied while it is writ
     }),
     { numRuns: 200 },
   );
-  t.end();
 });
 
 test('kv: a snapshot is unaffected if the state is replaced while it is written', (t) => {

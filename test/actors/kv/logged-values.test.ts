@@ -1,6 +1,6 @@
 /** The values in the change log: their cost, how long they are kept, and the upgrade of a log. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import { encodeAppend, encodeDelete, NOT_STARTED, OK } from '../../../actors/kv/commands.js';
@@ -219,6 +219,8 @@ test('each change has its own value, and a cursor of cluster version 4 resumes',
     'kv.chunkBytes': 40,
   };
   const steps = fc.array(STEP, { maxLength: 80, size: 'max' });
-  const property = fc.property(steps, fc.nat(20), compareWithRelease);
-  t.doesNotThrow(() => withLimitValues(limits, () => fc.assert(property)));
+  const property = fc.property(steps, fc.nat(20), (all, upgradeAt) =>
+    withLimitValues(limits, () => compareWithRelease(all, upgradeAt)),
+  );
+  await t.resolves(fc.assert(property));
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { concatenate } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
@@ -106,9 +106,9 @@ test('raft codec: an invalid value in any field is rejected', (t) => {
   t.end();
 });
 
-test('raft codec: random bytes are refused or decoded, never anything else', (t) => {
+test('raft codec: random bytes are refused or decoded, never anything else', async () => {
   const kinds = fc.constantFrom(...(Object.keys(KIND_OF) as RaftMessage['type'][]));
-  fc.assert(
+  await fc.assert(
     fc.property(kinds, fc.uint8Array({ maxLength: 60 }), (type, bytes) => {
       try {
         return decoded(type, bytes) !== undefined;
@@ -118,7 +118,6 @@ test('raft codec: random bytes are refused or decoded, never anything else', (t)
     }),
     { numRuns: 500, seed: 3 },
   );
-  t.end();
 });
 
 /** The records that one incarnation wrote to disk, in order. */
@@ -299,7 +298,7 @@ test('raft recovery: a log without its start, and a snapshot without a piece, ar
   t.end();
 });
 
-test('raft inbox: merging replies never moves an acknowledgement to another node or term', (t) => {
+test('raft inbox: merging replies never moves an acknowledgement to another node or term', async (t) => {
   const reply = fc.record({
     from: fc.constantFrom('a', 'b'),
     term: fc.constantFrom(1, 2),
@@ -330,6 +329,5 @@ test('raft inbox: merging replies never moves an acknowledgement to another node
     const events = eventsOf(inputs as never, { now: 0, draw: () => 0 }, { logger: { log() {} } });
     return sent.every((it) => highest(events as Reply[], it) === highest(sent, it));
   });
-  t.doesNotThrow(() => fc.assert(keepsHighest));
-  t.end();
+  await t.resolves(fc.assert(keepsHighest));
 });

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { FrozenTable } from '../../../actors/rsm/frozen-table.js';
 import { StepwiseMap } from '../../../actors/rsm/stepwise-map.js';
@@ -31,8 +31,8 @@ function walkOn(walk: Walk, count: number): boolean {
   return true;
 }
 
-test('frozen table: iterators see the frozen state in insertion order, despite later changes', (t) => {
-  fc.assert(
+test('frozen table: iterators see the frozen state in insertion order, despite later changes', async () => {
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 40 }), (operations) => {
       const table = new FrozenTable<number>();
       const model = new Map<string, number>();
@@ -66,12 +66,11 @@ test('frozen table: iterators see the frozen state in insertion order, despite l
     }),
     { numRuns: 60 },
   );
-  t.end();
 });
 
-test('stepwise map: matches a Map while its parts are split one at a time', (t) => {
+test('stepwise map: matches a Map while its parts are split one at a time', async () => {
   const step = fc.tuple(fc.nat(2), fc.string({ maxLength: 2 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const map = new StepwiseMap<number>(2);
       const model = new Map<string, number>();
@@ -85,7 +84,6 @@ test('stepwise map: matches a Map while its parts are split one at a time', (t) 
       return [...model].every(([key, value]) => map.get(key) === value);
     }),
   );
-  t.end();
 });
 
 test('frozen table: deleted entries release their memory while others remain', (t) => {

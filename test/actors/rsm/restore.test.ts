@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { ByteReader, concatenate } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
@@ -38,10 +38,10 @@ function filled(sizes: readonly number[]): Replicated {
   return replicated;
 }
 
-test('rsm: a snapshot restores the same state wherever its chunks are split', (t) => {
+test('rsm: a snapshot restores the same state wherever its chunks are split', async (t) => {
   const sizes = fc.array(fc.nat(60), { maxLength: 12 });
   const cuts = fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, cuts, fc.boolean(), (values, lengths, isWhole) => {
       const bytes = bytesOf(filled(values));
       const machine = new KvMachine();
@@ -60,7 +60,6 @@ test('rsm: a snapshot restores the same state wherever its chunks are split', (t
     }),
     { numRuns: 100 },
   );
-  t.end();
 });
 
 /** A machine that cannot be restored in pieces. */

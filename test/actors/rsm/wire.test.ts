@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import {
@@ -29,9 +29,9 @@ function told(entry: Uint8Array) {
   return parts;
 }
 
-test("rsm: a command batch survives a round trip, with the leader's timestamp", (t) => {
+test("rsm: a command batch survives a round trip, with the leader's timestamp", async (t) => {
   const numbers = fc.integer({ min: 0, max: 2 ** 31 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       numbers,
       numbers,
@@ -48,12 +48,11 @@ test("rsm: a command batch survives a round trip, with the leader's timestamp", 
   );
   t.same(told(encodeOpenSession()), [0, 'open']);
   t.same(told(encodeTime()), [0]);
-  t.end();
 });
 
-test('rsm: answers and queries are read as they were written', (t) => {
+test('rsm: answers and queries are read as they were written', async (t) => {
   const results = fc.array(fc.option(bytes, { nil: undefined }));
-  fc.assert(
+  await fc.assert(
     fc.property(results, (list) => {
       const answer = decodeAnswer(encodeResults(list));
       t.equal(answer.status, 'done');
@@ -72,14 +71,13 @@ test('rsm: answers and queries are read as they were written', (t) => {
     decodeQueries(encodeQueries(queries)).map((it) => [...it]),
     [[1, 2], []],
   );
-  t.end();
 });
 
-test('rsm: any bytes are either decoded or reported as malformed', (t) => {
+test('rsm: any bytes are either decoded or reported as malformed', async (t) => {
   const commands = [[1, Uint8Array.of(1, 2, 3)]] as const;
   const right = encodeCommands({ session: 1, first: 1, commands });
   const cut = fc.nat(right.length).map((length) => right.slice(0, length));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 60 }), cut), (any) => {
       for (const read of [checkEntry, decodeAnswer, decodeQueries]) {
         try {
@@ -96,7 +94,6 @@ test('rsm: any bytes are either decoded or reported as malformed', (t) => {
     if (length === 25) continue;
     t.throws(() => checkEntry(right.slice(0, length)), MalformedMessage, `cut at ${length}`);
   }
-  t.end();
 });
 
 test('rsm: a sequence number that is too large for a snapshot is rejected', (t) => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import {
   decodeChanged,
@@ -171,7 +171,7 @@ test('controller: shards are rebalanced after every group has reported its load 
   t.end();
 });
 
-test('controller: a replica restored between load reports makes the same moves', (t) => {
+test('controller: a replica restored between load reports makes the same moves', async (t) => {
   const rates = fc.array(fc.tuple(fc.nat(SHARDS - 1), fc.nat(2000)), { maxLength: SHARDS });
   const reports = fc.array(fc.tuple(fc.integer({ min: 1, max: 2 }), rates), { size: 'medium' });
   let moves = 0;
@@ -189,9 +189,8 @@ test('controller: a replica restored between load reports makes the same moves',
     }
     moves += first.newest.number - 1;
   });
-  fc.assert(property, { numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
   t.ok(moves > 0);
-  t.end();
 });
 
 const changes = fc.array(
@@ -205,8 +204,8 @@ const changes = fc.array(
   { maxLength: 30 },
 );
 
-test('controller: a replica restored from a snapshot matches the others (S23, J13)', (t) => {
-  fc.assert(
+test('controller: a replica restored from a snapshot matches the others (S23, J13)', async () => {
+  await fc.assert(
     fc.property(changes, fc.nat(30), (all, restoredAt) => {
       const first = new ControllerMachine({ shards: SHARDS });
       let second = new ControllerMachine({ shards: SHARDS });
@@ -228,7 +227,6 @@ test('controller: a replica restored from a snapshot matches the others (S23, J1
     }),
     { numRuns: 300 },
   );
-  t.end();
 });
 
 function isUnchanged(result: Uint8Array): boolean {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { BEGIN_SHARE, balancedOwners, groupsAbove } from '../../../machines/shards/balance.js';
 
@@ -36,7 +36,7 @@ test('balance: many small shards end with no group 25% above the mean', async ()
     const end = { owners: settle(it.owners, it.weights, it.counts), groups: groupsOf(it.weights) };
     assert.deepEqual(groupsAbove(BEGIN_SHARE, end, it.counts), []);
   });
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 });
 
 test('balance: under any load, the moves stop, and unused shards stay', async () => {
@@ -45,7 +45,7 @@ test('balance: under any load, the moves stop, and unused shards stay', async ()
     const unused = (owners: Numbers) => owners.filter((_, shard) => it.counts[shard] === 0);
     assert.deepEqual(unused(end), unused(it.owners));
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test('balance: a hot shard stays, and only a busy neighbor leaves it', async (t) => {

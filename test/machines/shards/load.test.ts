@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import type { GroupSpec } from '../../../machines/shards/configuration.js';
 import { relieve } from '../../../machines/shards/load.js';
@@ -55,8 +55,8 @@ const store = fc
     }));
   });
 
-test('load: whatever the load, shards move a few times and then stay', (t) => {
-  fc.assert(
+test('load: whatever the load, shards move a few times and then stay', async () => {
+  await fc.assert(
     fc.property(store, ({ owners, groups, rates }) => {
       const end = settle(owners, groups, rates);
       const now = loads(end, groups, rates);
@@ -74,12 +74,13 @@ test('load: whatever the load, shards move a few times and then stay', (t) => {
     }),
     { numRuns: RUNS },
   );
-  t.end();
 });
 
-test('load: a 5% fluctuation moves no well-placed shard', (t) => {
-  const sway = fc.infiniteStream(fc.double({ min: 0.95, max: 1.05, noNaN: true }));
-  fc.assert(
+test('load: a 5% fluctuation moves no well-placed shard', async () => {
+  const sway = fc.iterator(fc.double({ min: 0.95, max: 1.05, noNaN: true }), {
+    minLength: Infinity,
+  });
+  await fc.assert(
     fc.property(store, sway, ({ owners, groups, rates }, factors) => {
       const end = settle(owners, groups, rates);
       if (Math.max(...loads(end, groups, rates)) > 1.1 * meanOf(groups, rates)) return;
@@ -88,7 +89,6 @@ test('load: a 5% fluctuation moves no well-placed shard', (t) => {
     }),
     { numRuns: RUNS },
   );
-  t.end();
 });
 
 test('load: the hottest shards move to the group with the lowest weighted load', (t) => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { type GroupSpec, NO_GROUP } from '../../../machines/shards/configuration.js';
 import { rebalance } from '../../../machines/shards/rebalance.js';
@@ -42,8 +42,8 @@ function fewestMoves(owners: readonly number[], groups: readonly GroupSpec[]): n
 const weights = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 3 });
 const few = fc.array(fc.nat(4), { minLength: 1, maxLength: 6 });
 
-test('rebalance: no balanced assignment moves fewer shards', (t) => {
-  fc.assert(
+test('rebalance: no balanced assignment moves fewer shards', async () => {
+  await fc.assert(
     fc.property(few, weights, (owners, ws) => {
       const groups = ws.map((weight, at) => group(at + 1, weight));
       const next = rebalance(owners, groups);
@@ -52,29 +52,32 @@ test('rebalance: no balanced assignment moves fewer shards', (t) => {
     }),
     { numRuns: RUNS },
   );
-  t.end();
 });
 
-test('rebalance: a balanced assignment does not change', (t) => {
+test('rebalance: a balanced assignment does not change', async () => {
   const many = fc.array(fc.nat(9), { minLength: 1, maxLength: 64 });
   const gids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 9 });
-  fc.assert(
-    fc.property(many, gids, fc.infiniteStream(fc.integer({ min: 1, max: 9 })), (owners, of, ws) => {
-      const groups = of.sort((a, b) => a - b).map((gid) => group(gid, ws.next().value as number));
-      const next = rebalance(owners, groups);
-      assert.ok(isBalanced(next, groups));
-      assert.deepEqual(rebalance(next, groups), next);
-      // A second measure of balance: groups of equal weight differ by at most one shard.
-      for (const a of groups) {
-        for (const b of groups.filter(({ weight }) => weight === a.weight)) {
-          const count = (gid: number) => next.filter((owner) => owner === gid).length;
-          assert.ok(Math.abs(count(a.gid) - count(b.gid)) <= 1);
+  await fc.assert(
+    fc.property(
+      many,
+      gids,
+      fc.iterator(fc.integer({ min: 1, max: 9 }), { minLength: Infinity }),
+      (owners, of, ws) => {
+        const groups = of.sort((a, b) => a - b).map((gid) => group(gid, ws.next().value as number));
+        const next = rebalance(owners, groups);
+        assert.ok(isBalanced(next, groups));
+        assert.deepEqual(rebalance(next, groups), next);
+        // A second measure of balance: groups of equal weight differ by at most one shard.
+        for (const a of groups) {
+          for (const b of groups.filter(({ weight }) => weight === a.weight)) {
+            const count = (gid: number) => next.filter((owner) => owner === gid).length;
+            assert.ok(Math.abs(count(a.gid) - count(b.gid)) <= 1);
+          }
         }
-      }
-    }),
+      },
+    ),
     { numRuns: RUNS },
   );
-  t.end();
 });
 
 test('rebalance: without groups no shard is assigned, and shares follow the weights', (t) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { MESSAGE_KINDS } from '../../../actors/message-kinds.js';
 import type { Envelope } from '../../../actors/ports.js';
@@ -47,9 +47,9 @@ function* forever(lengths: readonly number[]): Generator<number, never> {
   for (;;) yield* lengths;
 }
 
-test('gateway: messages arrive intact and in order, however the stream is split', (t) => {
+test('gateway: messages arrive intact and in order, however the stream is split', async (t) => {
   const lengths = fc.array(fc.integer({ min: 1, max: 3000 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(envelope, { maxLength: 60 }), lengths, (sent, cuts) => {
       const { writer, got, move } = lane();
       for (const message of sent) writer.add(message, message.from, message.to);
@@ -58,7 +58,6 @@ test('gateway: messages arrive intact and in order, however the stream is split'
     }),
     { numRuns: 100 },
   );
-  t.end();
 });
 
 test('gateway: more names than the name table holds, and messages of all sizes', (t) => {
@@ -92,9 +91,9 @@ test('gateway: an oversized frame is refused by its length prefix', (t) => {
   t.end();
 });
 
-test('gateway: a garbage frame closes the connection without crashing the process', (t) => {
+test('gateway: a garbage frame closes the connection without crashing the process', async (t) => {
   const frame = fc.tuple(fc.integer({ min: 0, max: 8 }), fc.uint8Array({ maxLength: 40 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 10 }), (garbage) => {
       const { frames } = lane();
       try {
@@ -104,7 +103,6 @@ test('gateway: a garbage frame closes the connection without crashing the proces
       }
     }),
   );
-  t.end();
 });
 
 test('gateway: a message kind from a later version is counted and skipped', (t) => {

@@ -44,7 +44,7 @@ export async function wireTap(t: Test, port: number, link?: PoorLink): Promise<W
     const pair = [near, far] as const;
     pairs.add(pair);
     for (const [from, to] of [pair, [far, near] as const]) {
-      from.on('data', (bytes) => {
+      from.on('data', (bytes: Buffer) => {
         if (isSilent || (dropsReplies && from === far)) return;
         if (link !== undefined && from === near) crawl(from, to, bytes, link);
         else to.write(bytes);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { MESSAGE_KINDS } from '../../../actors/message-kinds.js';
 import { type FrameHeader, FramePacker, unpackFrames } from '../../../src/runtime/router/frame.js';
@@ -26,9 +26,9 @@ function unpack(packed: Uint8Array): Sent[] {
   return got;
 }
 
-test('frame: envelopes survive a round trip in order, whole or in parts', (t) => {
+test('frame: envelopes survive a round trip in order, whole or in parts', async (t) => {
   const packer = new FramePacker();
-  fc.assert(
+  await fc.assert(
     fc.property(frames, fc.nat(300), (sent, cut) => {
       for (const [header, payload] of sent) {
         const parts = [payload.subarray(0, cut), payload.subarray(cut), new Uint8Array(0)];
@@ -41,7 +41,6 @@ test('frame: envelopes survive a round trip in order, whole or in parts', (t) =>
     }),
     { numRuns: 150 },
   );
-  t.end();
 });
 
 test('frame: a packer grows for a large message, and gives the memory back', (t) => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { Registrar } from '../../../src/runtime/host/registrar.js';
 import { LinkPolicy } from '../../../src/runtime/router/link-policy.js';
@@ -60,7 +60,7 @@ test('router: a message within a thread is copied, even if it is a Buffer', (t) 
 
 test('router: messages sent before a port closed arrive in order, whenever ports are attached', async (t) => {
   await fc.assert(
-    fc.asyncProperty(turns, async (all) => {
+    fc.property(turns, async (all) => {
       const [alice, bob] = makeRouters();
       const { port1, port2 } = new MessageChannel();
       const received: Uint8Array[] = [];

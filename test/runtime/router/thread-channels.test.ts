@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { MessageChannel } from 'node:worker_threads';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { POSTS_BEFORE_RING, RINGS_MAX } from '../../../src/runtime/router/thread-channels.js';
 import { PostCounts } from '../../../src/runtime/router/thread-posts.js';
@@ -44,7 +44,7 @@ test('channels: frames stay in order when they alternate between ring and port',
     ),
     { maxLength: 100, size: 'max' },
   );
-  const property = fc.asyncProperty(steps, async (all) => {
+  const property = fc.property(steps, async (all) => {
     const receiver = new NumberedFrames(RECEIVER, posts);
     const { sender, close, usesRing } = await busySender(receiver, 1);
     assert.ok(usesRing());

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { openDiskLog } from '../../../src/runtime/storage/disk/disk-log.js';
 import { NodeFiles } from '../../../src/runtime/storage/disk/node-files.js';
@@ -26,10 +26,10 @@ const turns = fc.array(
   { maxLength: 80, size: 'max' },
 );
 
-test('disk log: records are read back in order after any batching and restarts', (t) => {
+test('disk log: records are read back in order after any batching and restarts', async (t) => {
   const root = t.testdir();
-  fc.assert(
-    fc.property(turns, fc.infiniteStream(fc.nat(200)), (all, cuts) => {
+  await fc.assert(
+    fc.property(turns, fc.iterator(fc.nat(200), { minLength: Infinity }), (all, cuts) => {
       const directory = mkdtempSync(join(root, 'log-'));
       const segmentSizes = { firstBytes: 4096, maxBytes: 8192 };
       const open = () => openDiskLog({ directory, segmentSizes, fsync: 'never' });
@@ -66,7 +66,6 @@ test('disk log: records are read back in order after any batching and restarts',
     }),
     { seed: 1, numRuns: 20 },
   );
-  t.end();
 });
 
 test('snapshot files: chunks written inline or in the background can be read in any other sizes', async (t) => {
@@ -77,9 +76,9 @@ test('snapshot files: chunks written inline or in the background can be read in 
     blockBytes: 64,
     writeBehind: (path) => new WriteBehind(path),
   });
-  const cuts = fc.infiniteStream(fc.nat(150));
+  const cuts = fc.iterator(fc.nat(150), { minLength: Infinity });
   await fc.assert(
-    fc.asyncProperty(fc.nat(2000), fc.boolean(), cuts, async (sizeBytes, inBackground, lengths) => {
+    fc.property(fc.nat(2000), fc.boolean(), cuts, async (sizeBytes, inBackground, lengths) => {
       const bytes = content(sizeBytes, sizeBytes);
       const writer = snapshots.create(inBackground);
       for (const piece of inPieces(bytes, lengths)) writer.append(piece);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { SEGMENT_HEADER_BYTES } from '../../../src/runtime/storage/log/log-format.js';
@@ -116,7 +116,7 @@ function payload(random: number, size: number): string {
 }
 
 test('simulated disk: a crash keeps all synced data, and all or none of the last batch', async (t) => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.nat(), fc.array(incarnationPlan, { minLength: 1, maxLength: 5 }), liveThrough),
       {

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { NodeFiles } from '../../../src/runtime/storage/disk/node-files.js';
 import { LOG_ID_BYTES } from '../../../src/runtime/storage/log/log-format.js';
@@ -31,11 +31,11 @@ function numbersIn(records: Iterable<Uint8Array>): number[] {
 const range = (from: number, to: number): number[] =>
   Array.from({ length: Math.max(0, to + 1 - from) }, (_, at) => from + at);
 
-test('stored records: any record can be reread, including those from before a restart', (t) => {
+test('stored records: any record can be reread, including those from before a restart', async (t) => {
   // A directory for each run: the log of the last may still be removing a file from its own.
   const root = t.testdir();
   const step = fc.record({ batch: fc.integer({ min: 1, max: 30 }), isLast: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { minLength: 1, maxLength: 30 }),
       fc.nat(),
@@ -72,7 +72,6 @@ test('stored records: any record can be reread, including those from before a re
     ),
     { numRuns: 40 },
   );
-  t.end();
 });
 
 test('stored records: a log that is never reread still frees the positions of dropped records', (t) => {

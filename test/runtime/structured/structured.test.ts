@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { encode } from '../../../actors/codec/positional.js';
 import { decodeStructured, encodeStructured } from '../../../src/runtime/structured/structured.js';
@@ -62,15 +62,14 @@ test('codec: a round trip matches structured cloning', (t) => {
   t.end();
 });
 
-test('codec: random values survive a round trip', (t) => {
+test('codec: random values survive a round trip', async (t) => {
   const leaf = fc.oneof(
     fc.anything({ withBigInt: true, withDate: true, withTypedArray: true, withSparseArray: true }),
     fc.anything({ withMap: true, withSet: true, withBoxedValues: true }),
     fc.string({ unit: 'binary' }),
   );
   const same = (value: unknown) => isDeepStrictEqual(copy(value), structuredClone(value));
-  t.doesNotThrow(() => fc.assert(fc.property(leaf, same), { numRuns: 150, seed: 1 }));
-  t.end();
+  await t.resolves(fc.assert(fc.property(leaf, same), { numRuns: 150, seed: 1 }));
 });
 
 test('codec: a string keeps its byte order mark, at any length and in any place', (t) => {

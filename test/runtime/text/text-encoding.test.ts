@@ -1,7 +1,7 @@
 /** Text as editors, shells and spreadsheets save it. */
 import { Readable } from 'node:stream';
 import * as zlib from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import {
   decodeLeniently,
@@ -35,7 +35,7 @@ const line = fc.array(fc.constantFrom('a', 'é', '語', '😀', ' ', '\r\n', '\n
 
 test('text: it decodes the same from every encoding, also when compressed', async (t) => {
   for (const [name, save] of Object.entries(SAVED)) {
-    fc.assert(
+    await fc.assert(
       fc.property(line, fc.constantFrom(Buffer.from, ...PACKINGS), (parts, pack) => {
         const text = parts.join('');
         return decodeText(pack(save(text)), LIMITS) === text;

@@ -1,7 +1,7 @@
 /** Compares the engine's output with a sequential run's on edge-case inputs. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { t as file } from 'tap';
 import { makeCorpus } from '../../../bench/mapreduce-corpus.js';
 import type { AppReference } from '../../../machines/mapreduce/job-spec.js';
@@ -244,7 +244,7 @@ function randomApp(
 test('engine: equals a sequential run for any input, split, memory and form of app', async (t) => {
   const directory = scratchDirectory(t);
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(TEXT, { minLength: 1, maxLength: 4 }),
       fc.integer({ min: 1, max: 80 }),
       fc.integer({ min: 1, max: 5 }),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { ChunkReader } from '../../../src/services/mapreduce/input/split-reader.js';
 import { ByteBlock } from '../../../src/services/mapreduce/sort/byte-block.js';
@@ -27,9 +27,9 @@ const copy = (from: Uint8Array, start: number, end: number): Uint8Array =>
 const shown = (pairs: readonly Pair[]): string[] =>
   pairs.map((pair) => pair.map((it) => Buffer.from(it).toString('hex')).join(':'));
 
-test('sections: sorted runs merge into one sequence with any buffer size', (t) => {
+test('sections: sorted runs merge into one sequence with any buffer size', async (t) => {
   const path = join(t.testdir(), 'run');
-  fc.assert(
+  await fc.assert(
     fc.property(
       sections,
       fc.array(fc.integer({ min: 1, max: 64 }), { minLength: 6 }),
@@ -64,16 +64,15 @@ test('sections: sorted runs merge into one sequence with any buffer size', (t) =
     ),
     { seed: 1, numRuns: 200 },
   );
-  t.end();
 });
 
 const text = fc.array(fc.constantFrom('a', 'é', '😀', '\n', '\r\n', ' ', 'long'.repeat(20)), {
   maxLength: 40,
 });
 
-test('splits: each line is in one part, whole, wherever the file and the buffers are cut', (t) => {
+test('splits: each line is in one part, whole, wherever the file and the buffers are cut', async (t) => {
   const path = join(t.testdir(), 'input');
-  fc.assert(
+  await fc.assert(
     fc.property(
       text,
       fc.array(fc.nat(1000)),
@@ -101,5 +100,4 @@ test('splits: each line is in one part, whole, wherever the file and the buffers
     ),
     { seed: 1, numRuns: 400 },
   );
-  t.end();
 });

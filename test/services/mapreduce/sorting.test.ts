@@ -1,6 +1,6 @@
 /** The radix sort and the merges agree with a plain stable sort, for keys of every shape. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import type { App } from '../../../src/services/mapreduce/app.js';
 import { loadApp } from '../../../src/services/mapreduce/app-loader.js';
@@ -55,13 +55,13 @@ test('sorting: equal keys keep their order, and each key knows its common prefix
     }
     assert.ok(!merge.next() && !merge.next());
   });
-  fc.assert(property, { seed: 1, numRuns: 60 });
+  await fc.assert(property, { seed: 1, numRuns: 60 });
 });
 
 test('sorting: a full buffer is sorted within its capacity, and loses no pair', async (t) => {
   let pairs = 0;
   const onFull = (): void => {
-    for (const stream = buffer.sorted()(0); stream.next(); ) pairs++;
+    for (const stream = buffer.sorted()(0); stream.next();) pairs++;
     buffer.clear();
   };
   const buffer = makeBuffer({ capacityBytes: 1001, onFull });

@@ -1,5 +1,5 @@
 import { setImmediate as nextRound } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
 import type { PortServices } from '../../../src/services/redis/port/port-services.js';
@@ -43,7 +43,7 @@ const plans = fc.record<Plan>({
 function* piecesOf(requests: readonly Buffer[], pieceBytes: number, random: Prng) {
   if (pieceBytes === 0) yield* requests;
   const whole = pieceBytes === 0 ? Buffer.alloc(0) : Buffer.concat(requests);
-  for (let at = 0; at < whole.byteLength; ) {
+  for (let at = 0; at < whole.byteLength;) {
     const length = 1 + random.below(pieceBytes);
     yield whole.subarray(at, at + length);
     at += length;
@@ -116,7 +116,7 @@ async function play(plan: Plan): Promise<void> {
 }
 
 test('connection: replies are correct and in order, whichever side is slow', async (t) => {
-  await fc.assert(fc.asyncProperty(plans, play), { numRuns: 20, seed: 1, endOnFailure: true });
+  await fc.assert(fc.property(plans, play), { numRuns: 20, seed: 1, endOnFailure: true });
   t.ok(met.pauses > 0, `input beyond ${INPUT_BYTES_HIGH()} bytes was not read ${met.pauses} times`);
   t.ok(
     met.fullOutputs > 0,

@@ -1,5 +1,5 @@
 /** Invalidations between a leader and a server, over a link that loses messages. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import type { Envelope, Input, RouterPort } from '../../../actors/ports.js';
 import type { ShardConfiguration } from '../../../machines/shards/configuration.js';
@@ -100,7 +100,7 @@ const histories = fc.array(fc.constantFrom(...(Object.keys(ACTIONS) as (keyof ty
 });
 
 test('tracking: whatever was lost, no cache is stale one heartbeat after the link heals', async (t) => {
-  const property = fc.asyncProperty(histories, async (history) => {
+  const property = fc.property(histories, async (history) => {
     const link = new Link();
     for (const action of history) await ACTIONS[action](link);
     link.losesEvents = false;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { LeaderPorts } from '../../../src/services/redis/cluster/leader-ports.js';
 
@@ -27,7 +27,7 @@ test('LeaderPorts: clients are never redirected in a loop, however stale each se
       return true;
     });
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
   t.equal(longest, 3, 'some were sent on twice');
 });
 

@@ -105,7 +105,7 @@ test('limits: one client with an endless pipeline does not keep others waiting',
   let repliedBytes = 0;
   let isOver = false;
   flood.socket.removeAllListeners('data');
-  flood.socket.on('data', (chunk) => {
+  flood.socket.on('data', (chunk: Buffer) => {
     repliedBytes += chunk.byteLength;
     if (!isOver && repliedBytes >= 7 * 10_000) {
       repliedBytes = 0;

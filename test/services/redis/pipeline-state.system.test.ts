@@ -1,6 +1,6 @@
 /** A command sees the connection state that the commands before it left, and no later one. */
 import { setImmediate as nextRound } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { InProcessClient, TRACKING_BYTES } from './in-process.js';
@@ -34,7 +34,7 @@ const pipelines = fc
 
 for (const groups of ['one group', 'several groups'] as const) {
   test(`pipeline: with ${groups}, it is answered like its commands sent one by one`, async (t) => {
-    const property = fc.asyncProperty(pipelines, async (lines) => {
+    const property = fc.property(pipelines, async (lines) => {
       const [serial, pipelined] = [new InProcessClient(groups), new InProcessClient(groups)];
       let expected = '';
       for (const line of lines) {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { ReplyReader } from '../../../src/services/redis/protocol/reply-reader.js';
 import { inPieces } from '../../pieces.js';
@@ -31,28 +31,31 @@ const { reply } = fc.letrec<{ reply: string; list: string; map: string }>((tie) 
     .map((all) => `%${all.length}\r\n${all.flat().join('')}`),
 }));
 
-test('reply reader: replies come out whole and in order, wherever the stream was cut', (t) => {
-  fc.assert(
-    fc.property(fc.array(reply, { maxLength: 30 }), fc.infiniteStream(fc.nat(40)), (sent, cuts) => {
-      const reader = new ReplyReader();
-      const got: string[] = [];
-      for (const piece of inPieces(Buffer.from(sent.join('')), cuts)) {
-        reader.push(piece);
-        // The consumer may read late, and does not always take every reply.
-        for (let left = cuts.next().value as number; left > 0; left--) {
-          const next = reader.next();
-          if (next === undefined) break;
+test('reply reader: replies come out whole and in order, wherever the stream was cut', async () => {
+  await fc.assert(
+    fc.property(
+      fc.array(reply, { maxLength: 30 }),
+      fc.iterator(fc.nat(40), { minLength: Infinity }),
+      (sent, cuts) => {
+        const reader = new ReplyReader();
+        const got: string[] = [];
+        for (const piece of inPieces(Buffer.from(sent.join('')), cuts)) {
+          reader.push(piece);
+          // The consumer may read late, and does not always take every reply.
+          for (let left = cuts.next().value as number; left > 0; left--) {
+            const next = reader.next();
+            if (next === undefined) break;
+            got.push(next.toString());
+          }
+        }
+        for (let next = reader.next(); next !== undefined; next = reader.next()) {
           got.push(next.toString());
         }
-      }
-      for (let next = reader.next(); next !== undefined; next = reader.next()) {
-        got.push(next.toString());
-      }
-      assert.deepEqual(got, sent);
-    }),
+        assert.deepEqual(got, sent);
+      },
+    ),
     { seed: 1, numRuns: 500 },
   );
-  t.end();
 });
 
 test('reply reader: invalid RESP is rejected', (t) => {

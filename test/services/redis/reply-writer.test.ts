@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import {
   type ProtocolVersion,
@@ -46,9 +46,9 @@ test('replies: an error stays one frame, whatever input it quotes', (t) => {
   t.end();
 });
 
-test('replies: a writer grows, returns its bytes, and resets', (t) => {
+test('replies: a writer grows, returns its bytes, and resets', async (t) => {
   const writer = new ReplyWriter();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 9000 }), { maxLength: 12 }), (values) => {
       for (const value of values) writer.write(value, 2);
       writer.writeNullArray(2);
@@ -66,5 +66,4 @@ test('replies: a writer grows, returns its bytes, and resets', (t) => {
   writer.writeNullArray(3);
   t.equal(first.byteLength, '$3000000\r\n\r\n'.length + 3_000_000);
   t.equal(Buffer.from(writer.take()).toString(), '_\r\n');
-  t.end();
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { Refusal, RequestParser } from '../../../src/services/redis/protocol/request-parser.js';
 import { parseWhole } from './reference-parser.js';
@@ -83,7 +83,7 @@ const mutated = fc.tuple(stream, fc.nat(), noise, fc.nat(4)).map(([text, at, wha
 });
 const lengths = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 5 });
 
-test('requests: the parser matches the reference for every input and chunking', (t) => {
+test('requests: the parser matches the reference for every input and chunking', async (t) => {
   const inputs = fc.oneof(stream, mutated, noise);
   const counts = { requests: 0, broken: 0 };
   const check = (text: string, pieces: readonly number[]): void => {
@@ -97,9 +97,8 @@ test('requests: the parser matches the reference for every input and chunking', 
     if (got === JSON.stringify([expected, whole, whole])) return;
     throw new Error(`${JSON.stringify(text)}: ${got}, not ${JSON.stringify(expected)}`);
   };
-  fc.assert(fc.property(inputs, lengths, check), { numRuns: 3000 });
+  await fc.assert(fc.property(inputs, lengths, check), { numRuns: 3000 });
   t.ok(counts.requests > 1000 && counts.broken > 200, JSON.stringify(counts));
-  t.end();
 });
 
 /** In each turn so many pieces come, and at most so many requests are taken out. */
@@ -114,7 +113,7 @@ const longStream = fc
   })
   .map((parts) => parts.join(''));
 
-test('requests: they stay in order when more data arrives while some are queued', (t) => {
+test('requests: they stay in order when more data arrives while some are queued', async (t) => {
   let waitedCount = 0;
   const check = (text: string, cuts: number[], order: [number, number][]): void => {
     const reader = new Reader();
@@ -130,9 +129,8 @@ test('requests: they stay in order when more data arrives while some are queued'
     if (got !== expected) throw new Error(`${got}, not ${expected}`);
     if (!reader.isBroken && reader.parser.waitingBytes > 0) throw new Error('bytes are left');
   };
-  fc.assert(fc.property(longStream, lengths, turns, check), { numRuns: 1000, seed: 1 });
+  await fc.assert(fc.property(longStream, lengths, turns, check), { numRuns: 1000, seed: 1 });
   t.ok(waitedCount > 1000, `${waitedCount} turns left bytes waiting`);
-  t.end();
 });
 
 test('requests: a stream of commands may be cut in two at every byte', (t) => {

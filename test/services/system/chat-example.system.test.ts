@@ -45,7 +45,7 @@ async function enter({ port }: ChatServer, nameAndRoom: string) {
   const say = (...texts: string[]): void => void socket.write(`${texts.join('\n')}\n`);
   const read = async (count: number): Promise<string[]> => {
     const received: string[] = [];
-    while (received.length < count) received.push((await lines.next()).value);
+    while (received.length < count) received.push(String((await lines.next()).value));
     return received;
   };
   await read(1);

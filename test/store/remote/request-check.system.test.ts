@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { createMachine, fromCallback } from 'xstate';
 import { clientAddress } from '../../../actors/client-address.js';
@@ -195,7 +195,7 @@ for (const { content, create, commands } of CONTENTS) {
         return Buffer.compare(snapshotOf(replica), snapshotOf(restored)) === 0;
       });
     });
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 }
 
@@ -206,7 +206,7 @@ test('request check: a corrupt record or message does not crash a worker', async
     { type: 'call', encoded: 'x' },
   ] as const;
   const hold = { type: 'backoff', error: 'e', untilMicros: 1 } as Hold;
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.boolean(),
     fc.nat(),
     fc.nat(255),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { type HistoryShape, linearizableHistory } from '../../../bench/histories.js';
 import { Budget } from '../../../src/tools/checker/budget.js';
@@ -122,9 +122,9 @@ function isLinearization(
 }
 
 for (const [name, { model, histories }] of Object.entries(generated)) {
-  test(`checker: ${name}: the verdict matches a brute-force search`, (t) => {
+  test(`checker: ${name}: the verdict matches a brute-force search`, async (t) => {
     const count = { linearizable: 0, violation: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(histories, (history) => {
         const expected = bruteForce(model, history) ? 'linearizable' : 'violation';
         count[expected]++;
@@ -144,7 +144,6 @@ for (const [name, { model, histories }] of Object.entries(generated)) {
       { numRuns: RUNS },
     );
     for (const [verdict, times] of Object.entries(count)) t.ok(times > RUNS / 50, verdict);
-    t.end();
   });
 }
 
@@ -159,9 +158,9 @@ const shapes = fc.record({
   lostPerMille: fc.constantFrom(0, 0, 20),
 }) satisfies fc.Arbitrary<HistoryShape>;
 
-test("checker: a correct store's history is linearizable in any line order", (t) => {
+test("checker: a correct store's history is linearizable in any line order", async (t) => {
   let quiet = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(shapes, fc.boolean(), (shape, isReversed) => {
       const history = linearizableHistory(shape);
       if (isReversed) history.reverse();
@@ -179,11 +178,10 @@ test("checker: a correct store's history is linearizable in any line order", (t)
     { numRuns: 50 },
   );
   t.ok(quiet >= 5, `${quiet} keys on which operations hardly overlapped`);
-  t.end();
 });
 
-test('checker: a stale read is found at any position', (t) => {
-  fc.assert(
+test('checker: a stale read is found at any position', async (t) => {
+  await fc.assert(
     fc.property(shapes, fc.nat(), (shape, n) => {
       const asked = { ...shape, model: 'kv' as const, values: 0, lostPerMille: 0 };
       const history = linearizableHistory(asked);
@@ -211,5 +209,4 @@ test('checker: a stale read is found at any position', (t) => {
     { numRuns: 30 },
   );
   t.pass('in all of them');
-  t.end();
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { loadEncoding } from '../../../src/runtime/text/text-encoding.js';
 import type { TraceEvent, TraceHeader } from '../../../src/runtime/trace/record.js';
@@ -43,8 +43,8 @@ const KINDS = {
 } as const;
 
 for (const [kind, { write, read }] of Object.entries(KINDS)) {
-  test(`${kind}: line endings, a byte order mark and trailing blanks change nothing`, (t) => {
-    fc.assert(
+  test(`${kind}: line endings, a byte order mark and trailing blanks change nothing`, async () => {
+    await fc.assert(
       fc.property(
         fc.array(texts),
         fc.boolean(),
@@ -61,7 +61,6 @@ for (const [kind, { write, read }] of Object.entries(KINDS)) {
       ),
       { seed: 1, numRuns: 200 },
     );
-    t.end();
   });
 
   test(`${kind}: a truncated file yields complete lines, or names the incomplete one`, (t) => {

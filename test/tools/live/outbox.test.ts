@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { countEvents, type EventBatch, gapBatch } from '../../../src/runtime/trace/event-ring.js';
 import { Outbox, UNTAKEN_MAX, WAITING_MAX } from '../../../src/tools/live/outbox.js';
@@ -14,9 +14,9 @@ const turns = fc.array(
   { maxLength: 400, size: 'max' },
 );
 
-test('outbox: messages in flight are bounded and ordered, and dropped ones are counted', (t) => {
+test('outbox: messages in flight are bounded and ordered, and dropped ones are counted', async (t) => {
   let overflows = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(turns, (all) => {
       const outbox = new Outbox();
       let [inFlight, added, told] = [0, 0, 0];
@@ -58,5 +58,4 @@ test('outbox: messages in flight are bounded and ordered, and dropped ones are c
     { seed: 1, numRuns: 200 },
   );
   t.ok(overflows > 0, `${overflows} times more came than waits`);
-  t.end();
 });

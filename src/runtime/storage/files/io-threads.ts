@@ -138,7 +138,7 @@ export class IoThreads {
     try {
       const thread: IoThread = { worker: this.#startWorker(), state: 'starting', usedMs: 0 };
       thread.worker.on('message', (reply: IoReply) => this.#replied(thread, reply));
-      thread.worker.on('error', (error) => this.#failed(thread, error));
+      thread.worker.on('error', (error: Error) => this.#failed(thread, error));
       this.#threads.push(thread);
       return true;
     } catch {

@@ -133,7 +133,7 @@ function openTasks(job: JobSpec, signal: AbortSignal) {
     { complete: (_, event) => emit(event), onStop: () => {} },
     { notStarted: (message) => emitter.emit('error', new ConclaveError('ACTOR_FAILED', message)) },
   );
-  const nextEvent = async (): Promise<AttemptEvent | Tick> => (await queue.next()).value[0];
+  const nextEvent = async (): Promise<AttemptEvent | Tick> => (await queue.next()).value?.[0];
   const close = (): Promise<void> => {
     clearInterval(timer);
     unsubscribe();

@@ -1,6 +1,6 @@
 /** Watchers, their hub and a leader's publisher, over a network that the test controls. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import { encodeDelete } from '../../../../actors/kv/commands.js';
@@ -147,9 +147,11 @@ function runSchedule(schedule: readonly number[]): void {
 test('a watcher sees each write once, through lost pushes, failovers and restarts', async (t) => {
   const limits = { 'kv.pageBytes': 50, 'kv.watchBufferBytes': 700, 'kv.pushCreditBytes': 100 };
   const schedules = fc.array(fc.noBias(fc.nat(99_999)), { maxLength: 400, size: 'max' });
-  const check = () => fc.assert(fc.property(schedules, runSchedule));
   for (const more of [{}, { 'kv.probedPrefixes': 1, 'kv.watchQueries': 1 }]) {
-    t.doesNotThrow(() => withLimitValues({ ...limits, ...more }, check));
+    const property = fc.property(schedules, (schedule) =>
+      withLimitValues({ ...limits, ...more }, () => runSchedule(schedule)),
+    );
+    await t.resolves(fc.assert(property));
   }
 });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { LIMITS } from '../../../../src/services/redis/store/errors.js';
 import { encodePipeline, repliesIn } from '../../../../src/services/redis/store/pipeline.js';
@@ -27,7 +27,7 @@ function snapshotOf(machine: RedisMachine): Buffer {
   return Buffer.concat(Array.from(machine.snapshot(), (chunk) => Buffer.from(chunk)));
 }
 
-test('long values: keys and values of any length can be sent in parts, and survive a snapshot', (t) => {
+test('long values: keys and values of any length can be sent in parts, and survive a snapshot', async (t) => {
   const lengths = [fc.integer({ min: 1, max: 500_000 }), fc.integer({ min: 1, max: 99 })] as const;
   const property = fc.property(...lengths, fc.boolean(), (more, keyLength, isTransaction) => {
     const value = Buffer.alloc(LIMITS.valueBytes + more, 'seventeen letters');
@@ -47,8 +47,7 @@ test('long values: keys and values of any length can be sent in parts, and survi
     t.equal(copy.databases.size, 1, 'the parts are gone');
     t.ok(value.equals(copy.keyspace.get(key)?.value ?? ID));
   });
-  fc.assert(property, { numRuns: 12 });
-  t.end();
+  await fc.assert(property, { numRuns: 12 });
 });
 
 /** The first `share` of an upload, as one part. */
@@ -62,7 +61,7 @@ function setFromUpload(id: number): Uint8Array {
   return encodePipeline([{ argv, random: 0, parted: [[2, Uint8Array.of(id)]] }]);
 }
 
-test('replicas agree on every byte, whatever their memory held before', (t) => {
+test('replicas agree on every byte, whatever their memory held before', async (t) => {
   const id = fc.constantFrom(1, 2);
   // Records above 16 KiB have their own memory; smaller ones share and reuse it.
   const length = fc.constantFrom(40, 3000, 16_000, 20_000);
@@ -91,6 +90,5 @@ test('replicas agree on every byte, whatever their memory held before', (t) => {
       return a?.equals(b as Buffer);
     });
   });
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 60, seed: 1 }));
-  t.end();
+  await t.resolves(fc.assert(property, { numRuns: 60, seed: 1 }));
 });

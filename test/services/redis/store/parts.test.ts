@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { matches } from '../../../../src/services/redis/store/glob.js';
 import {
@@ -19,7 +19,7 @@ import {
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 
-test('redis: integers have 64 bits and one canonical form', (t) => {
+test('redis: integers have 64 bits and one canonical form', async (t) => {
   for (const [text, value] of [
     ['0', 0],
     ['-1', -1],
@@ -33,7 +33,7 @@ test('redis: integers have 64 bits and one canonical form', (t) => {
   for (const text of ['', '-', '-0', '+1', '01', '1e3', ' 1', '1 ', '9223372036854775808', '1.0']) {
     t.equal(parseInteger(bytes(text)), undefined, text);
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt({ min: INT64_MIN, max: INT64_MAX }), fc.bigInt(), (a, b) => {
       t.equal(BigInt(parseInteger(bytes(String(a))) ?? 'none'), a);
       const sum = addIntegers(a, BigInt.asIntN(64, b));
@@ -43,7 +43,6 @@ test('redis: integers have 64 bits and one canonical form', (t) => {
     }),
     { numRuns: 200 },
   );
-  t.end();
 });
 
 const sum = (a: string, b: string): string | undefined => {
@@ -53,7 +52,7 @@ const sum = (a: string, b: string): string | undefined => {
   return added && formatLongDouble(added);
 };
 
-test('redis: sums of fractions have the digits of an x87 long double', (t) => {
+test('redis: sums of fractions have the digits of an x87 long double', async (t) => {
   // Printed by `long double` of gcc on x86-64 with %.17Lf.
   t.equal(sum('0.1', '0.2'), '0.3');
   t.equal(sum('3.0e3', '200'), '3200');
@@ -72,7 +71,7 @@ test('redis: sums of fractions have the digits of an x87 long double', (t) => {
     t.equal(parseLongDouble(text), undefined, text);
   }
   for (const text of ['inf', '-Infinity', '+INF']) t.equal(parseLongDouble(text), 'infinite');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
       // A double is exact in 64 bits, and so is what is parsed of its text, but for the last of 53,
       // which is rounded twice here.
@@ -85,7 +84,6 @@ test('redis: sums of fractions have the digits of an x87 long double', (t) => {
     }),
     { numRuns: 200 },
   );
-  t.end();
 });
 
 test('redis: matching time is bounded by pattern length times text length', (t) => {
@@ -114,9 +112,9 @@ function matchesSlowly(pattern: string, text: string): boolean {
   );
 }
 
-test('redis: wildcards match as in a brute-force matcher', (t) => {
+test('redis: wildcards match as in a brute-force matcher', async (t) => {
   const letters = (from: string) => fc.array(fc.constantFrom(...from), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(letters('ab?**'), letters('abc'), (pattern, text) => {
       const expected =
         text.length === 0 ? pattern.length === 0 : matchesSlowly(pattern.join(''), text.join(''));
@@ -128,7 +126,6 @@ test('redis: wildcards match as in a brute-force matcher', (t) => {
     }),
     { numRuns: 500 },
   );
-  t.end();
 });
 
 test('redis: the expiry queue drops outdated times', (t) => {

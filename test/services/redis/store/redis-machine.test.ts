@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { concatenate } from '../../../../actors/codec/bytes.js';
 import { ShardDatabases } from '../../../../src/services/redis/store/databases.js';
@@ -327,8 +327,8 @@ function perform(server: Server, lines: readonly string[]): unknown[] {
   });
 }
 
-test('redis: a snapshot is unaffected by commands that are applied while it is written', (t) => {
-  fc.assert(
+test('redis: a snapshot is unaffected by commands that are applied while it is written', async (t) => {
+  await fc.assert(
     fc.property(
       fc.array(change, { maxLength: 100 }),
       fc.array(fc.array(change, { maxLength: 10 }), { maxLength: 30 }),
@@ -351,11 +351,10 @@ test('redis: a snapshot is unaffected by commands that are applied while it is w
     ),
     { numRuns: 60 },
   );
-  t.end();
 });
 
-test('redis: a restored replica behaves like the original', (t) => {
-  fc.assert(
+test('redis: a restored replica behaves like the original', async (t) => {
+  await fc.assert(
     fc.property(
       fc.array(change, { maxLength: 150 }),
       fc.array(change, { maxLength: 150 }),
@@ -370,11 +369,10 @@ test('redis: a restored replica behaves like the original', (t) => {
     ),
     { numRuns: 60 },
   );
-  t.end();
 });
 
-test('redis: a scan terminates, and finds every key that exists throughout it', (t) => {
-  fc.assert(
+test('redis: a scan terminates, and finds every key that exists throughout it', async (t) => {
+  await fc.assert(
     fc.property(
       fc.array(fc.array(change, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 60 }),
       fc.integer({ min: 1, max: 5 }),
@@ -407,7 +405,6 @@ test('redis: a scan terminates, and finds every key that exists throughout it', 
     ),
     { numRuns: 60 },
   );
-  t.end();
 });
 
 test('redis: a cursor stays valid when the table is compacted', (t) => {

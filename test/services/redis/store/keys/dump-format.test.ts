@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { crc64 } from '../../../../../src/services/redis/store/keys/crc64.js';
 import {
@@ -50,32 +50,30 @@ test('dumps: a change to any byte is detected', (t) => {
   t.end();
 });
 
-test('dumps: types other than strings are refused, even with a valid checksum', (t) => {
+test('dumps: types other than strings are refused, even with a valid checksum', async () => {
   const signed = (body: Uint8Array): Uint8Array => {
     const whole = Uint8Array.of(...body, 10, 0);
     return Uint8Array.of(...whole, ...crc64(whole));
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), fc.constantFrom(0, 1, 4), (rest, type) => {
       const value = valueIn(signed(Uint8Array.of(type, ...rest)));
       return value === 'bad' || (type === 0 && value instanceof Uint8Array);
     }),
   );
-  t.end();
 });
 
-test('dumps: a value survives a round trip', (t) => {
+test('dumps: a value survives a round trip', async () => {
   const value = fc.oneof(
     fc.uint8Array({ maxLength: 300 }),
     fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }).map((it) => latin1(String(it))),
     fc.constantFrom(...['', '-0', '01', '+1', '1e3', ' 1'].map(latin1)),
     fc.integer({ min: 16_380, max: 16_390 }).map((length) => new Uint8Array(length).fill(7)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(value, (it) => {
       const back = valueIn(dumpOf(it));
       return typeof back !== 'string' && Buffer.from(back).equals(it);
     }),
   );
-  t.end();
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'tap';
 import { type Item, NEVER } from '../../../../../src/services/redis/store/keyspace/item.js';
 import { ItemTable } from '../../../../../src/services/redis/store/keyspace/item-table.js';
@@ -112,8 +112,8 @@ class Pair {
   }
 }
 
-test('item table: it matches a Map, and iterators are unaffected by later changes', (t) => {
-  fc.assert(
+test('item table: it matches a Map, and iterators are unaffected by later changes', async () => {
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 40 }), (operations) => {
       const pair = new Pair();
       const { table, model, walks } = pair;
@@ -132,7 +132,6 @@ test('item table: it matches a Map, and iterators are unaffected by later change
     }),
     { numRuns: 20 },
   );
-  t.end();
 });
 
 test('item table: compaction keeps its memory close to the size of its contents', (t) => {
