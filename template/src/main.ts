@@ -2,8 +2,8 @@
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type RejectionReason, startSystem } from 'conclave/system';
-import type shop from './shop.js';
-import type { OrderEvent } from './shop.js';
+import type shop from './shop.ts';
+import type { OrderEvent } from './shop.ts';
 
 const STATUS = { absent: 404, ignored: 409, threw: 500, full: 503, unanswered: 503 };
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testSystem } from 'conclave/testing';
-import shop from './shop.js';
+import shop from './shop.ts';
 
 test('an order expires after 15 minutes, unless it is paid', async () => {
   const system = testSystem(shop);

@@ -40,7 +40,7 @@ copyInstallation(clone);
 
 async function create(t: Test, { entry }: Pick<Installation, 'entry'>, project: string) {
   t.match(await run(folder, process.execPath, entry, 'init', project), /\n {2}npm install /);
-  await run(project, 'npm', ...INSTALL);
+  await run(project, 'npm', ...INSTALL, '--strict-allow-scripts');
   t.match(await run(project, 'npm', 'test'), /pass 1\n.*fail 0\n/);
 }
 
@@ -117,7 +117,8 @@ test('its server applies a key once, and stops when npm gets SIGTERM', NO_TIMEOU
 test('its system runs as a second entry point of a bundler', NO_TIMEOUT, async (t) => {
   const flags = ['--bundle', '--platform=node', '--format=esm', '--outdir=bundled'];
   const external = ['--external:conclave', '--external:xstate'];
-  await run(shop, 'npx', 'esbuild', 'src/main.ts', 'src/shop.ts', ...flags, ...external);
+  const esbuild = join(ROOT, 'node_modules/.bin/esbuild');
+  await run(shop, esbuild, 'src/main.ts', 'src/shop.ts', ...flags, ...external);
   await serving([process.execPath, 'bundled/main.js'], async (order) => {
     t.equal((await fetch(order)).status, 200);
   });

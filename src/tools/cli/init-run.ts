@@ -12,7 +12,6 @@ import { quoted } from './sim-story.js';
 /** The path is relative to this module's place in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../../', new URL(import.meta.url)));
 const TEMPLATE = ['src/shop.ts', 'src/main.ts', 'src/shop.test.ts', 'tsconfig.json'];
-const TSX_VERSION = '4.23.18';
 const GITIGNORE = `node_modules/
 dist/
 data/
@@ -20,21 +19,18 @@ data/
 !/vendor/
 !/vendor/*.tgz
 `;
-const PNPM_SETTINGS = `# tsx needs esbuild, which works without its install script.
-allowBuilds:
-  esbuild: false
-`;
 /**
  * npm sends SIGTERM only to the script's shell, so the server must replace that shell. A shell
  * without `exec`, such as cmd.exe, runs the second command instead.
  */
-const START = 'exec node --import tsx src/main.ts || node --import tsx src/main.ts';
+const START = 'exec node src/main.ts || node src/main.ts';
 
 type Files = Record<string, string | Uint8Array>;
 
 /** The fields of Conclave's own package.json that a project needs. */
 interface Manifest {
   readonly version: string;
+  readonly engines: Readonly<Record<string, string>>;
   readonly files: readonly string[];
   readonly dependencies: Readonly<Record<string, string>>;
   readonly devDependencies: Readonly<Record<string, string>>;
@@ -54,7 +50,6 @@ export async function runInit({
     'package.json': `${JSON.stringify(manifestOf(folder, tarball, own), null, 2)}\n`,
     // npm would leave this file out of the packed template.
     '.gitignore': GITIGNORE,
-    'pnpm-workspace.yaml': PNPM_SETTINGS,
   };
   const names = [...Object.keys(files), tarball];
   const existing = names.filter((it) => exists(join(folder, it)));
@@ -73,7 +68,7 @@ export async function runInit({
   const changeFolder = resolve(folder) === resolve('.') ? '' : `  cd ${quoted(folder)}\n`;
   output.print(`Created a project in ${folder}. Its system is in src/shop.ts. Next:
 
-${changeFolder}  npm install       # no package here needs its install script
+${changeFolder}  npm install       # install the dependencies
   npm test          # run the unit test, in virtual time
   npm run search    # search for bugs under faults
   npm run play      # step through the system in a browser
@@ -94,24 +89,24 @@ function manifestOf(folder: string, tarball: string, own: Manifest): object {
     name: name === '' || name === 'conclave' ? 'shop' : name,
     private: true,
     type: 'module',
+    engines: own.engines,
     scripts: {
       start: START,
-      test: 'tsx --test src/*.test.ts',
+      test: 'node --test src/*.test.ts',
       search: 'conclave sim src/shop.ts',
       play: 'conclave playground src/shop.ts',
       check: 'tsc --noEmit',
     },
     dependencies: {
       conclave: `file:${tarball}`,
-      tsx: TSX_VERSION,
       xstate: own.dependencies['xstate'],
     },
     devDependencies: {
       '@types/node': own.devDependencies['@types/node'],
       typescript: own.devDependencies['typescript-7']?.replace('npm:typescript@', ''),
     },
-    // tsx needs esbuild, which works without its install script.
-    allowScripts: { esbuild: false },
+    // npm warns of Conclave's `prepare` script, which only a clone needs.
+    allowScripts: { [`file:${tarball}`]: false },
   };
 }
 
