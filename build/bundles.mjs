@@ -57,7 +57,7 @@ function optionsOf(name, contents, plugins = []) {
   return {
     platform: 'node',
     format: 'cjs',
-    target: 'node20',
+    target: 'node26',
     stdin: { contents, resolveDir: join(DIST, 'src') },
     outdir: OUT,
     entryNames: name,

@@ -25,7 +25,7 @@ async function bundle(entry, format = 'esm') {
     minify: true,
     format,
     platform: 'browser',
-    target: 'es2022',
+    target: 'es2025',
     plugins: [copiedMsgpackr],
   });
   // A literal `</script` would close the script element.

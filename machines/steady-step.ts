@@ -181,9 +181,7 @@ export class SteadySteps {
 }
 
 /**
- * Copies a snapshot with a new context. It lists each field because, in V8 11.3, `{ ...state }`
- * takes ten times as long and gives every copy of a copy a new hidden class, which slows down all
- * code that reads it.
+ * Copies a snapshot with a new context. It lists each field because `{ ...state }` is slower in V8.
  */
 export function withContext<S extends SteadyState>(state: S, context: unknown): S {
   const snapshot = state as unknown as AnyMachineSnapshot;

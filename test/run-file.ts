@@ -5,7 +5,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
-import { envWithoutCertificates } from './extra-certificates.js';
 import { type Ended, type FileReport, readReport } from './tap-report.js';
 
 /** For tap's last words, and for what is to be closed. */
@@ -73,7 +72,7 @@ export async function runProcess(
 ): Promise<Omit<Ended, 'name'>> {
   const child = spawn(process.execPath, [BEFORE, path], {
     // The end of a file that takes too long is up to this one alone.
-    env: { ...envWithoutCertificates(), ...options.env, TAP_TIMEOUT: '0' },
+    env: { ...process.env, ...options.env, TAP_TIMEOUT: '0' },
     cwd: options.cwd,
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: SENDS_SIGNALS,

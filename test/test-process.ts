@@ -5,26 +5,13 @@
  * A leaked handle would keep the process alive forever. After the last test, the process therefore
  * gets the signal that makes tap list the open handles and exit.
  */
-import { setFlagsFromString } from 'node:v8';
 import { isMainThread } from 'node:worker_threads';
 import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
 
 const IDLE_MS = Number(process.env['CONCLAVE_TEST_IDLE_MS'] ?? 60_000);
 
-/**
- * Tests run much code for a short time, so the optimizing compiler of V8 11 (Node.js 20) takes up
- * to a third of their CPU time. These flags make each compilation smaller. The commands and servers
- * that a test starts as processes do not inherit them.
- */
-function reduceCompilation(): void {
-  if (!process.versions.v8.startsWith('11.3.')) return;
-  setFlagsFromString('--no-turbo-inlining');
-  setFlagsFromString('--no-turbo-loop-peeling');
-}
-
 if (isMainThread && /(\.test\.m?js|batch-process\.js)$/.test(process.argv[1] ?? '')) {
   const { t: file } = await import('tap');
-  if (process.env['CONCLAVE_TEST_SHORT'] === '1') reduceCompilation();
   // After the import, because loading tap's own source maps would slow down every test file.
   process.setSourceMapsEnabled(process.env['CONCLAVE_TEST_SOURCE_MAPS'] === '1');
   // A file's own timeout applies when it runs alone. Here the runner sets the limit.

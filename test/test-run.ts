@@ -31,8 +31,6 @@ export class TestRun {
   jobsFor(paths: readonly string[], suite: Suite, batchSeconds = BATCH_SECONDS[suite]): Job[] {
     const env = {
       ...(suite === 'extended' && { REPEATS: 'only' }),
-      // The slow suites keep V8's default flags, which users of the library have.
-      ...((suite === 'quick' || suite === 'system') && { CONCLAVE_TEST_SHORT: '1' }),
       // Loading the source maps takes a quarter of a small file's time.
       ...(paths.length === 1 && { CONCLAVE_TEST_SOURCE_MAPS: '1' }),
     };

@@ -24,7 +24,7 @@ jobs:
     timeout-minutes: ${{ inputs.extended && 180 || 90 }}
     container:
       # .ci/run installs Debian 12 packages, and some tests need root.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Tests create network, mount and PID namespaces. --init reaps orphaned processes.
       options: --privileged --init --shm-size=1g --ulimit nofile=65536:65536
     steps:
@@ -35,8 +35,6 @@ jobs:
           persist-credentials: false
       # git and Wine refuse folders that belong to another user.
       - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
-      # The installation tests are maintained with this version of npm.
-      - run: npm install --global npm@11.19.1
       # The tests install programs from conda-forge.
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -22,7 +22,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - name: Install and build
         run: npm ci --no-audit --no-fund
       - uses: actions/upload-pages-artifact@v5

@@ -45,9 +45,7 @@ export function tablesOf(
 }
 
 export function groupBy<T>(items: readonly T[], key: (item: T) => string): T[][] {
-  const groups = new Map<string, T[]>();
-  for (const item of items) groups.set(key(item), [...(groups.get(key(item)) ?? []), item]);
-  return [...groups.values()];
+  return [...Map.groupBy(items, key).values()];
 }
 
 function tableOf(

@@ -5,7 +5,7 @@ import { nextTurn } from '../../src/runtime/support/timers.js';
 
 /** The second collection waits for the first one to release its buffers. */
 const MEASURE = `{
-  const load = process.getBuiltinModule ?? require;
+  const load = process.getBuiltinModule;
   load('node:v8').setFlagsFromString('--expose-gc');
   const collect = load('node:vm').runInNewContext('gc');
   collect();

@@ -1,6 +1,6 @@
 # The image for kubernetes.yaml. See docs/operating/cluster.md#kubernetes.
 # The build context must contain exactly one file from `npm pack`.
-FROM node:24-slim
+FROM node:26-slim
 WORKDIR /opt/conclave
 COPY conclave-*.tgz conclave.tgz
 RUN npm install --global --ignore-scripts --cache npm-cache ./conclave.tgz && rm -r npm-cache

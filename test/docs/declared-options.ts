@@ -20,7 +20,7 @@ export class Declarations {
   constructor(root: string, paths: readonly string[]) {
     for (const path of paths) {
       const text = readFileSync(join(root, path), 'utf8');
-      const file = ts.createSourceFile(path, text, ts.ScriptTarget.ES2022, true);
+      const file = ts.createSourceFile(path, text, ts.ScriptTarget.ES2025, true);
       for (const statement of file.statements) {
         if (ts.isInterfaceDeclaration(statement)) {
           this.#interfaces.set(statement.name.text, statement);

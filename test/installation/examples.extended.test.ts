@@ -6,7 +6,6 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { envWithCertificates } from '../extra-certificates.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { inChromium, openBrowser } from '../tools/viz/chromium.js';
 import { until } from '../until.js';
@@ -105,7 +104,7 @@ test('nextjs shares orders between its page and its route', {
   ...inChromium,
   timeout: 0,
 }, async (t) => {
-  const env = { ...envWithCertificates(), NODE_OPTIONS: '' };
+  const env = { ...process.env, NODE_OPTIONS: '' };
   const child = spawn('npm', [...COMMAND, 'nextjs'], { cwd: clone, env, detached: true });
   const closed = once(child, 'close');
   t.teardown(async () => {

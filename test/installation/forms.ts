@@ -4,7 +4,6 @@ import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { envWithCertificates } from '../extra-certificates.js';
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const QUICKLY = ['--prefer-offline', '--no-audit', '--no-fund'];
@@ -18,7 +17,7 @@ export interface Installation {
 
 /** Resolves with the standard output. The test runner's options must not reach the program. */
 export async function run(cwd: string, program: string, ...words: string[]): Promise<string> {
-  const options = { cwd, env: { ...envWithCertificates(), NODE_OPTIONS: '' }, maxBuffer: 2 ** 24 };
+  const options = { cwd, env: { ...process.env, NODE_OPTIONS: '' }, maxBuffer: 2 ** 24 };
   return (await promisify(execFile)(program, words, options)).stdout;
 }
 

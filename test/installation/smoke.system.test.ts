@@ -164,7 +164,7 @@ console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
     exactOptionalPropertyTypes: true,
     module: ts.ModuleKind.NodeNext,
     moduleResolution: ts.ModuleResolutionKind.NodeNext,
-    target: ts.ScriptTarget.ES2022,
+    target: ts.ScriptTarget.ES2025,
     skipLibCheck: false,
     types: ['node'],
     typeRoots: [join(ROOT, 'node_modules', '@types')],

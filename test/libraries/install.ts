@@ -4,7 +4,6 @@ import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { envWithCertificates } from '../extra-certificates.js';
 
 export const run = promisify(execFile);
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
@@ -19,6 +18,5 @@ export async function install(sources = SOURCES, folder = FOLDER): Promise<void>
   cpSync(sources, folder, { recursive: true });
   const isThere = existsSync(join(folder, 'node_modules/.package-lock.json'));
   if (isThere && readFileSync(lock, 'utf8') === before) return;
-  const options = { cwd: folder, env: envWithCertificates() };
-  await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], options);
+  await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: folder });
 }

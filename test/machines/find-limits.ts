@@ -39,7 +39,7 @@ export function limitsIn(file: string, text: string): FoundLimits {
 }
 
 function parse(file: string, text: string): ts.SourceFile {
-  return ts.createSourceFile(file, text, ts.ScriptTarget.ES2022);
+  return ts.createSourceFile(file, text, ts.ScriptTarget.ES2025);
 }
 
 function importsOf(source: ts.SourceFile): string[] {

@@ -4,10 +4,10 @@ import { test } from 'tap';
 
 /** Replaces the pinned version with the newest installed version. */
 const HOOK = `
-import { register } from 'node:module';
-const source = \`export const resolve = (name, context, next) =>
-  next(name === 'xstate' ? 'xstate-newest' : name, context);\`;
-register('data:text/javascript,' + encodeURIComponent(source));
+import { registerHooks } from 'node:module';
+registerHooks({
+  resolve: (name, context, next) => next(name === 'xstate' ? 'xstate-newest' : name, context),
+});
 `;
 
 test('step: agrees with transition() also in the newest XState that package.json admits', (t) => {

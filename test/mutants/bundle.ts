@@ -62,7 +62,7 @@ export async function bundleMutants(
     bundle: true,
     format: 'esm',
     platform: 'node',
-    target: 'es2022',
+    target: 'node26',
     write: false,
     plugins: [changed],
   });

@@ -101,7 +101,7 @@ function isAlike({ mutants }: Span, { form }: Mutant): boolean {
 
 /** Where the bodies of the loops begin, ascending. */
 function loopsIn(source: string): number[] {
-  const file = ts.createSourceFile('loops.ts', source, ts.ScriptTarget.ES2022, false);
+  const file = ts.createSourceFile('loops.ts', source, ts.ScriptTarget.ES2025, false);
   const bodies: number[] = [];
   const visit = (node: ts.Node): void => {
     if (ts.isIterationStatement(node, false)) bodies.push(node.statement.getStart(file));

@@ -74,7 +74,7 @@ export class MutatedBuild {
     const text = instrument(source, mutants, (it) => this.#numberOf(it), 'choose');
     const linked = text.replace(SWITCH, `./${posix.relative(posix.dirname(file), SWITCH_FILE)}`);
     const code = ts.transpile(linked, {
-      target: ts.ScriptTarget.ES2022,
+      target: ts.ScriptTarget.ES2025,
       module: ts.ModuleKind.ES2022,
     });
     writeFileSync(this.#compiled(file), code);

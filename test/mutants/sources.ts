@@ -41,10 +41,10 @@ export function readSources(root: string, names = changedFiles(root)): Sources {
   const program = ts.createProgram({
     rootNames: names.map((name) => `${root}/${name}`),
     options: {
-      target: ts.ScriptTarget.ES2022,
+      target: ts.ScriptTarget.ES2025,
       module: ts.ModuleKind.NodeNext,
       moduleResolution: ts.ModuleResolutionKind.NodeNext,
-      lib: ['lib.es2023.d.ts'],
+      lib: ['lib.es2025.d.ts'],
       strict: true,
       noEmit: true,
       skipLibCheck: true,

@@ -4,7 +4,6 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } 
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as Conclave from '../../src/entry/lazy.js';
-import { envWithCertificates } from '../extra-certificates.js';
 
 /** A clone may have no tags, so the tests name the release's last commit. */
 export const PREVIOUS = { version: '0.9.0', commit: '7f2f91f6', clusterVersion: 6 };
@@ -53,8 +52,7 @@ function install(): void {
 }
 
 function build(cwd: string): void {
-  const env = envWithCertificates();
-  const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd, env });
+  const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd });
   const archive = join(cwd, 'sources.tar');
   execFileSync('git', ['archive', '-o', archive, PREVIOUS.commit, ...SOURCES], { cwd: ROOT });
   run('tar', '-xf', 'sources.tar');

@@ -24,11 +24,6 @@ const SYNCING = 2;
  */
 const DEMAND_TICKS = { min: 8, max: 200 } as const;
 
-/** `Atomics.waitAsync`, which the compiler's ES2023 library does not declare. */
-const { waitAsync } = Atomics as unknown as {
-  waitAsync(words: Int32Array, index: number, value: number): { readonly value: unknown };
-};
-
 export interface LivenessTicks {
   /**
    * The counter. It wraps around like a signed 32-bit integer. `syncs` is 1 at the start of a sync
@@ -74,7 +69,7 @@ export function tickOnDemand(): () => void {
 async function serveDemand(): Promise<void> {
   isServing = true;
   while (userCount > 0) {
-    await waitAsync(words, WANTED, 0).value;
+    await Atomics.waitAsync(words, WANTED, 0).value;
     Atomics.store(words, WANTED, 0);
     await new Promise<void>((resolve) => {
       let ticks = 0;

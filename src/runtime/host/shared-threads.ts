@@ -86,7 +86,7 @@ class Tenant implements Incarnation {
   readonly #actor: string;
   readonly #isClosing: () => boolean;
   readonly #flags = new Int32Array(new SharedArrayBuffer(FLAG_WORDS * 4));
-  #resolveDead = (_: ThreadDeath): void => {};
+  readonly #resolveDead: (death: ThreadDeath) => void;
   #requested: 'killed' | 'stopped' | undefined;
   /** Commands name the actor, so those for an ended tenant would reach the next incarnation. */
   #isDead = false;
@@ -96,9 +96,7 @@ class Tenant implements Incarnation {
     this.#host = host;
     this.#actor = setup.name;
     this.#isClosing = isClosing;
-    this.dead = new Promise((resolve) => {
-      this.#resolveDead = resolve;
-    });
+    ({ promise: this.dead, resolve: this.#resolveDead } = Promise.withResolvers<ThreadDeath>());
     this.ready = new Promise((resolve, reject) => {
       this.booted = resolve;
       void this.dead.then((death) => reject(deathError(this.setups, death)));

@@ -70,7 +70,7 @@ export function sourcesOf(
 
 /**
  * Whether a JavaScript module that Node.js failed to load is written for a compiler or a bundler.
- * The error alone does not show this, because each version of Node.js fails in a different way.
+ * The error alone does not show this, because such modules fail in many different ways.
  */
 export function needsCompiler(entry: string, error: unknown): boolean {
   const code = codeOf(error) ?? '';

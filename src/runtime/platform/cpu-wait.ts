@@ -1,15 +1,16 @@
-/** Reads the current thread's totals since it started. Only Linux reports them; otherwise NaN. */
+/** Reads the current thread's totals since it started. */
 import { readFileSync } from 'node:fs';
 
 /** How long the thread has run on a CPU. */
-export const threadCpuMicros = (): number => schedulerMicros(0);
+export function threadCpuMicros(): number {
+  const { user, system } = process.threadCpuUsage();
+  return user + system;
+}
 
-/** How long the thread has been ready to run without getting a CPU. */
-export const cpuWaitMicros = (): number => schedulerMicros(1);
-
-function schedulerMicros(field: number): number {
+/** How long the thread has been ready to run without getting a CPU. NaN, except on Linux. */
+export function cpuWaitMicros(): number {
   try {
-    return Number(readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ')[field]) / 1000;
+    return Number(readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ')[1]) / 1000;
   } catch {
     return Number.NaN;
   }

@@ -52,7 +52,7 @@ export function localPath(url: string): string | undefined {
 
 /** Returns this process's TypeScript flags, to pass on to child processes. */
 export function typescriptFlags(flags: readonly string[] = process.execArgv): string[] {
-  return flags.filter((flag) => /^--(no-)?experimental-(strip|transform)-types$/.test(flag));
+  return flags.filter((flag) => /^--(no-)?(experimental-)?strip-types$/.test(flag));
 }
 
 type Exports = Readonly<Record<string, unknown>>;
@@ -77,7 +77,7 @@ export class UserModule {
   /** Wraps the result of `import`. */
   static of(namespace: unknown): UserModule {
     const layers = [namespace as Exports];
-    for (let inner = layers[0]?.['default']; layers.length < LAYERS_MAX; ) {
+    for (let inner = layers[0]?.['default']; layers.length < LAYERS_MAX;) {
       if (!canHaveExports(inner) || layers.includes(inner)) break;
       layers.push(inner);
       inner = inner['default'];

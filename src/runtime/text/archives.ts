@@ -6,7 +6,7 @@ export const COMPRESSION_LAYERS_MAX = 4;
 /** Compression formats by their first bytes in hexadecimal, with the command to decompress each. */
 const COMPRESSED: readonly (readonly [RegExp, format: string, command: string])[] = [
   [/^1f8b/, 'gzip, in too many layers', 'gunzip'],
-  [/^(28b52ffd|5.2a4d18)/, 'zstd, which needs Node.js 22.15 or later', 'zstd -d'],
+  [/^(28b52ffd|5.2a4d18)/, 'zstd, in too many layers', 'zstd -d'],
   [/^425a683[1-9](314159265359|177245385090)/, 'bzip2', 'bunzip2'],
   [/^fd377a585a00/, 'xz', 'unxz'],
   [/^(04224d18|02214c18)/, 'lz4', 'unlz4'],

@@ -1,13 +1,12 @@
 /**
- * Decompresses the formats that Node.js supports: gzip, and zstd from Node.js 22.15. A file may
- * consist of several members or frames, as `cat a.gz b.gz` produces. Every byte of the file is
- * either decoded or reported as an error, so truncated and corrupt files never pass as complete.
+ * Decompresses gzip and zstd. A file may consist of several members or frames, as `cat a.gz b.gz`
+ * produces. Every byte of the file is either decoded or reported as an error, so truncated and
+ * corrupt files never pass as complete.
  */
 import type { Transform } from 'node:stream';
 import * as zlib from 'node:zlib';
 import { type FramePiece, startsWithZstdFrame, ZstdFrameSplitter } from './zstd-frames.js';
 
-/** A compression format that this version of Node.js can decode. */
 export interface Compression {
   /** Decompresses a whole file. Throws if the result would be larger than `bytesMax`. */
   decompress(file: Uint8Array, bytesMax: number): Buffer;
@@ -16,12 +15,6 @@ export interface Compression {
 }
 
 type Decompressor = Transform & zlib.Zlib;
-
-/** The functions that `node:zlib` has from Node.js 22.15. */
-interface Zstd {
-  readonly zstdDecompressSync?: typeof zlib.gunzipSync;
-  readonly createZstdDecompress?: () => Decompressor;
-}
 
 const GZIP: Compression = {
   decompress(file, maxOutputLength) {
@@ -33,34 +26,29 @@ const GZIP: Compression = {
   stream: (chunks) => runDecompressor(zlib.createGunzip(), chunks),
 };
 
-const ZSTD = zstdOf(zlib as Zstd);
-
-function zstdOf({ zstdDecompressSync, createZstdDecompress }: Zstd): Compression | undefined {
-  if (zstdDecompressSync === undefined || createZstdDecompress === undefined) return undefined;
-  return {
-    decompress(file, bytesMax) {
-      const splitter = new ZstdFrameSplitter();
-      const parts: Buffer[] = [];
-      let size = 0;
-      for (const { bytes, isLast } of splitter.split(file)) {
-        if (!isLast) break;
-        const part = zstdDecompressSync(bytes, { maxOutputLength: bytesMax });
-        size += part.length;
-        if (size > bytesMax) throw new RangeError(`it expands to more than ${bytesMax} bytes`);
-        // A short result is a view of a much larger buffer, which must not stay allocated.
-        if (part.length > 0) parts.push(Buffer.from(part));
-      }
-      splitter.end();
-      return Buffer.concat(parts);
-    },
-    async *stream(chunks) {
-      const pieces = framePieces(chunks);
-      for (let first = await pieces.next(); first.done !== true; first = await pieces.next()) {
-        yield* runDecompressor(createZstdDecompress(), oneFrame(first.value, pieces));
-      }
-    },
-  };
-}
+const ZSTD: Compression = {
+  decompress(file, bytesMax) {
+    const splitter = new ZstdFrameSplitter();
+    const parts: Buffer[] = [];
+    let size = 0;
+    for (const { bytes, isLast } of splitter.split(file)) {
+      if (!isLast) break;
+      const part = zlib.zstdDecompressSync(bytes, { maxOutputLength: bytesMax });
+      size += part.length;
+      if (size > bytesMax) throw new RangeError(`it expands to more than ${bytesMax} bytes`);
+      // A short result is a view of a much larger buffer, which must not stay allocated.
+      if (part.length > 0) parts.push(Buffer.from(part));
+    }
+    splitter.end();
+    return Buffer.concat(parts);
+  },
+  async *stream(chunks) {
+    const pieces = framePieces(chunks);
+    for (let first = await pieces.next(); first.done !== true; first = await pieces.next()) {
+      yield* runDecompressor(zlib.createZstdDecompress(), oneFrame(first.value, pieces));
+    }
+  },
+};
 
 async function* framePieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<FramePiece> {
   const splitter = new ZstdFrameSplitter();
@@ -119,7 +107,7 @@ function requirePadding(unread: Uint8Array): void {
   throw new Error('unexpected data after the end of the compressed data: the file is corrupt');
 }
 
-/** Detects the format from the first bytes. Returns undefined if this Node.js cannot decode it. */
+/** Detects the format from the first bytes. Returns undefined for any other format. */
 export function detectCompression(head: Uint8Array): Compression | undefined {
   if (head[0] === 0x1f && head[1] === 0x8b) return GZIP;
   return startsWithZstdFrame(head) ? ZSTD : undefined;

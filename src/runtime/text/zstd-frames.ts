@@ -1,7 +1,7 @@
 /**
- * Finds the frame boundaries in zstd data (RFC 8878) from its frame and block headers. Depending on
- * its version, Node.js decompresses only the first frame and accepts a truncated one, so the caller
- * passes it one complete frame at a time.
+ * Finds the frame boundaries in zstd data (RFC 8878) from its frame and block headers. Node.js
+ * ignores an incomplete frame header and other bytes after a frame. Deno decompresses only the
+ * first frame and accepts a truncated one. The caller therefore passes one whole frame at a time.
  */
 
 const FRAME_MAGIC = 0xfd2fb528;
@@ -51,7 +51,7 @@ function* frameLayout(): Generator<Step, void, number> {
   const dictionaryIdBytes = [0, 1, 2, 4][descriptor & 3] as number;
   const contentSizeBytes = [isSingleSegment ? 1 : 0, 2, 4, 8][descriptor >> 6] as number;
   yield { skip: windowBytes + dictionaryIdBytes + contentSizeBytes };
-  for (let isLastBlock = false; !isLastBlock; ) {
+  for (let isLastBlock = false; !isLastBlock;) {
     const header = yield { read: BLOCK_HEADER_BYTES };
     isLastBlock = (header & 1) !== 0;
     yield { skip: ((header >> 1) & 3) === RLE_BLOCK ? 1 : header >> 3 };
@@ -71,7 +71,7 @@ export class ZstdFrameSplitter {
   /** Yields all bytes of the chunk, in order. Throws if they are not zstd frames. */
   *split(chunk: Uint8Array): Generator<FramePiece> {
     let start = 0;
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const step = this.#step;
       if (step === 'frameEnd') {
         yield { bytes: chunk.subarray(start, at), isLast: true };

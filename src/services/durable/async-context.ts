@@ -8,8 +8,8 @@ import { usage } from '../../runtime/support/errors.js';
 import type { HostPorts } from './ports.js';
 
 const TYPE = 'ConclaveDurable';
-/** The properties in which a resource inherits values: before Node.js 24, and from then on. */
-const INHERITED = ['kResourceStore', 'context_frame'];
+/** The description of the symbol under which a resource inherits values. */
+const INHERITED = 'context_frame';
 
 const empty = emptyResource();
 
@@ -17,7 +17,7 @@ const empty = emptyResource();
 function emptyResource(): AsyncResource {
   const resource = new AsyncResource(TYPE);
   for (const key of Object.getOwnPropertySymbols(resource)) {
-    if (INHERITED.includes(key.description ?? '')) Reflect.set(resource, key, undefined);
+    if (key.description === INHERITED) Reflect.set(resource, key, undefined);
   }
   return resource;
 }

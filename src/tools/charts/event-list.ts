@@ -1,6 +1,5 @@
 /** Measures the list, inside a state of an overview, of the events that change no state. */
 import type { Point, Rect } from './geometry.js';
-import { groupsOf } from './groups.js';
 import type { OverviewState } from './overview.js';
 import { type EventRow, headingHeightOf, type Node, phraseOf } from './overview-boxes.js';
 
@@ -12,7 +11,7 @@ export function eventListOf(
   { path, events = [], isUnfolded }: OverviewState,
   { whole, first }: typeof FOLDING.normal,
 ): Pick<Node, 'events' | 'counter'> {
-  const rows = [...groupsOf(events, ({ phrase }) => phrase)].map(([phrase, transitions]) => {
+  const rows = [...Map.groupBy(events, ({ phrase }) => phrase)].map(([phrase, transitions]) => {
     return { path, transitions, ...phraseOf(phrase, ROW_WIDTH) };
   });
   if (rows.length <= whole) return { events: rows };

@@ -10,7 +10,6 @@ import {
 import { boxOf, wrappedLabel } from './boxes.js';
 import { boundsOf, PAGE_WIDTH, type Rect } from './geometry.js';
 import { startOf } from './grid-arrows.js';
-import { groupsOf } from './groups.js';
 import { checkDrawable } from './limits.js';
 import type { ChartLayout, PlacedEdge } from './placed.js';
 import type { RowNode } from './rows/hierarchy.js';
@@ -48,7 +47,9 @@ export async function layoutChart(model: ChartModel): Promise<ChartLayout> {
   );
   const arrows = mergeShared(arrowsOf(root), names);
   // The transitions between two states share an edge, one per line.
-  const byEnds = groupsOf(arrows, (it) => JSON.stringify([it.shared?.sources ?? it.from, it.to]));
+  const byEnds = Map.groupBy(arrows, (it) =>
+    JSON.stringify([it.shared?.sources ?? it.from, it.to]),
+  );
   const bundles = [...byEnds.values()] as [Merged<Arrow>, ...Merged<Arrow>[]][];
   const edges = bundles.map((bundle) => {
     const { from, to, shared } = bundle[0];

@@ -11,7 +11,6 @@ import {
   type TransitionModel,
 } from '../../runtime/chart-model/model.js';
 import { isInside } from '../../runtime/chart-model/paths.js';
-import { groupsOf } from './groups.js';
 import { layoutChart } from './layout.js';
 import { checkDrawable } from './limits.js';
 import type { ChartLayout } from './placed.js';
@@ -58,7 +57,7 @@ function outlineOf(state: StateModel): StateModel {
 /** Merges the transitions to each target into one, labelled with all their events. */
 function mergedTransitions({ transitions }: StateModel): TransitionModel[] {
   const leaving = transitions.filter(({ target }) => target !== undefined);
-  return [...groupsOf(leaving, ({ target }) => target)].map(([target, ways]) => {
+  return [...Map.groupBy(leaving, ({ target }) => target)].map(([target, ways]) => {
     const names = ways.map(({ event, guard }) => event ?? `[${guard ?? 'always'}]`);
     const event = [...new Set(names)].join(', ');
     return { event, guard: undefined, actions: [], target, reenter: false };

@@ -3,7 +3,6 @@
 import { eventListOf, FOLDING, placeEvents } from './event-list.js';
 import { boundsOf, type Point, type Rect, type Size } from './geometry.js';
 import { extentOf, layoutOnGrid } from './grid-layout.js';
-import { groupsOf } from './groups.js';
 import { checkStateCount } from './limits.js';
 import type { Overview, OverviewArrow } from './overview.js';
 import {
@@ -151,7 +150,7 @@ export function arrowsDrawn({
   arrows,
 }: OverviewLayout): [OverviewArrow, ...OverviewArrow[]][] {
   const drawn = new Set(arrows.map(({ id }) => id));
-  const groups = groupsOf(overview.arrows, (it) => (drawn.has(it.id) ? it.id : sharedIdOf(it)));
+  const groups = Map.groupBy(overview.arrows, (it) => (drawn.has(it.id) ? it.id : sharedIdOf(it)));
   return arrows.map(({ id }) => groups.get(id) as [OverviewArrow]);
 }
 

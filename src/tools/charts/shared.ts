@@ -2,7 +2,6 @@
  * Merges the arrows that are drawn as one: those that children inherit from a parent, and those
  * that many states declare alike. The overview's data keeps one arrow for each source.
  */
-import { groupsOf } from './groups.js';
 import type { StateNames } from './state-names.js';
 
 /** Separate arrows are clearer for fewer sources. */
@@ -31,7 +30,7 @@ export function mergeShared<A extends Arrow>(arrows: readonly A[], names: StateN
     return inheritedFrom !== undefined || (from !== to && from !== '');
   });
   const replacements = new Map<A, Merged<A>[]>();
-  for (const group of groupsOf(candidates, sharedIdOf).values()) {
+  for (const group of Map.groupBy(candidates, sharedIdOf).values()) {
     const first = group[0] as A;
     const { inheritedFrom, to } = first;
     const sources = [...new Set(group.map(({ from }) => from))];

@@ -1,6 +1,5 @@
 /** Names states, and sets of states, in the text of a drawing. */
 import type { StateType } from '../../runtime/chart-model/model.js';
-import { groupsOf } from './groups.js';
 
 /** A longer list ends with the number of remaining names. */
 const NAMES_MAX = 40;
@@ -25,8 +24,8 @@ export class StateNames {
   constructor(rootName: string, states: readonly NamedState[]) {
     this.#rootName = rootName;
     this.#byPath = new Map(states.map((it) => [it.path, it]));
-    this.#byKey = groupsOf(states, ({ key }) => key);
-    this.#byParent = groupsOf(states, ({ parent }) => parent);
+    this.#byKey = Map.groupBy(states, ({ key }) => key);
+    this.#byParent = Map.groupBy(states, ({ parent }) => parent);
   }
 
   /** Returns a state's key, after those of its ancestors if other states have the same key. */
@@ -45,18 +44,20 @@ export class StateNames {
   /** Describes the sources of a transition, such as `any state except a` or `step1 … step9`. */
   describe(sources: readonly string[], target: string): string {
     const included = new Set(sources);
-    const parts = [...groupsOf(sources, (it) => this.parentOf(it))].flatMap(([parent, paths]) => {
-      const missing = (this.#byParent.get(parent) ?? []).filter(({ path, type }) => {
-        return !included.has(path) && path !== target && type !== 'final' && type !== 'history';
-      });
-      const names = withRanges(paths.map((path) => this.nameOf(path)));
-      const exceptions = withRanges(missing.map(({ key }) => key));
-      if (paths.length < 2 || 2 * exceptions.length >= names.length) return names;
-      const other = parent === this.parentOf(target) ? ' other' : '';
-      const scope = parent === '' && other ? '' : ` in ${this.nameOf(parent)}`;
-      const except = missing.length === 0 ? '' : ` (except ${listed(exceptions)})`;
-      return [`any${other} state${scope}${except}`];
-    });
+    const parts = [...Map.groupBy(sources, (it) => this.parentOf(it))].flatMap(
+      ([parent, paths]) => {
+        const missing = (this.#byParent.get(parent) ?? []).filter(({ path, type }) => {
+          return !included.has(path) && path !== target && type !== 'final' && type !== 'history';
+        });
+        const names = withRanges(paths.map((path) => this.nameOf(path)));
+        const exceptions = withRanges(missing.map(({ key }) => key));
+        if (paths.length < 2 || 2 * exceptions.length >= names.length) return names;
+        const other = parent === this.parentOf(target) ? ' other' : '';
+        const scope = parent === '' && other ? '' : ` in ${this.nameOf(parent)}`;
+        const except = missing.length === 0 ? '' : ` (except ${listed(exceptions)})`;
+        return [`any${other} state${scope}${except}`];
+      },
+    );
     return listed(parts);
   }
 }

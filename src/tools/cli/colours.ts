@@ -1,7 +1,6 @@
 /**
- * Decides whether a stream gets coloured output. We use picocolors because it has no dependencies,
- * loads in under 1 ms and works on every Node.js 20 release. (`util.styleText` ignores NO_COLOR on
- * the older ones.)
+ * Decides whether a stream gets coloured output. We use picocolors because it has no dependencies
+ * and loads in under 1 ms.
  */
 import picocolors from 'picocolors';
 

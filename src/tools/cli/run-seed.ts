@@ -139,12 +139,9 @@ function simulateSeed(
   }
 }
 
-/**
- * On Linux, returns this thread's CPU time, which other load on the machine does not skew. On other
- * systems, returns wall-clock time.
- */
+/** Returns this thread's CPU time, which other load on the machine does not skew. */
 function threadMs(): number {
-  return threadCpuMicros() / 1000 || performance.now();
+  return threadCpuMicros() / 1000;
 }
 
 function textOf({ header, events }: Trace): string {

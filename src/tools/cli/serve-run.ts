@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { slashed } from '../../runtime/platform/system.js';
-import { optimizeEarly } from '../../runtime/platform/warm-up.js';
 import { aborted, untilAborted } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { DEFAULT_HOST, type RedisServerOptions } from '../../services/redis/server/serve-redis.js';
@@ -52,7 +51,6 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       ...(page !== undefined && { http: page.address }),
       ...(telemetry.address !== undefined && { health: telemetry.address }),
     };
-    optimizeEarly();
     output.write(readyLine(addresses, output.settings.json));
     const failures = [store.replicas.lost, aborted(server.failure)];
     await Promise.race([untilAborted(signal), store.stopped, ...failures]);

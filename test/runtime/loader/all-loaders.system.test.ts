@@ -27,7 +27,7 @@ const FUNCTIONS: Readonly<Record<string, (module: URL) => Promise<{ close(): Pro
   },
 };
 
-/** An enum and an import without an extension need a compiler on every version of Node.js. */
+/** An enum and an import without an extension need a compiler. */
 const TYPESCRIPT = `import { defineActor } from 'conclave/actors';
 import { defineSystem } from 'conclave/system';
 import { createMachine } from 'xstate';

@@ -1,4 +1,4 @@
-/** Each line of Node.js refuses other files, with other errors, so CI repeats this on several. */
+/** The loader compiles the files that Node.js refuses to import. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -4,7 +4,7 @@ import { test } from 'tap';
 import { loadModule } from '../../../src/runtime/loader/load.js';
 import { projectWith } from '../../tools/cli/user-project.js';
 
-test('JavaScript imports TypeScript, whichever error this Node.js has for it', async (t) => {
+test('JavaScript imports TypeScript', async (t) => {
   const entries = {
     'by-source.js': "export { word } from './words.ts';",
     'by-output.js': "export { word } from './words.js';",

@@ -2,16 +2,13 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import * as zlib from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { test } from 'tap';
 import { type Compression, detectCompression } from '../../../src/runtime/text/compression.js';
 import { decodeText, loadEncoding } from '../../../src/runtime/text/text-encoding.js';
 import { ZstdFrameSplitter } from '../../../src/runtime/text/zstd-frames.js';
 
-const { gzipSync } = zlib;
-/** Node.js has zstd from 22.15. */
-const { zstdCompressSync } = zlib as { zstdCompressSync?: (text: string) => Buffer };
-const FORMATS = { gzip: gzipSync, ...(zstdCompressSync && { zstd: zstdCompressSync }) };
+const FORMATS = { gzip: gzipSync, zstd: zstdCompressSync };
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
 const LARGE = Array.from({ length: 30_000 }, (_, n) => `${Math.imul(n, 2654435761)}\n`).join('');
@@ -88,8 +85,7 @@ test('zstd: frames of every layout are found, wherever the chunks end', async (t
     );
     assert.equal(found.join(''), FRAMES.map((frame) => `${frame.toString('hex')} `).join(''));
   }
-  if (zstdCompressSync === undefined) t.throws(() => decodeText(file, { bytesMax: 99 }), /22\.15/);
-  else for (const read of readers(file)) t.equal(await read(), 'abcccd');
+  for (const read of readers(file)) t.equal(await read(), 'abcccd');
 });
 
 test('compressed files: naming an encoding never reads them as text', async (t) => {

@@ -1,6 +1,6 @@
 /** Text as editors, shells and spreadsheets save it. */
 import { Readable } from 'node:stream';
-import * as zlib from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { test } from 'tap';
 import {
@@ -11,10 +11,7 @@ import {
   transcode,
 } from '../../../src/runtime/text/text-encoding.js';
 
-const { gzipSync } = zlib;
-/** Versions of Node.js before 22.15 have no zstd. */
-const { zstdCompressSync } = zlib as { zstdCompressSync?: typeof gzipSync };
-const PACKINGS = [gzipSync, ...(zstdCompressSync === undefined ? [] : [zstdCompressSync])];
+const PACKINGS = [gzipSync, zstdCompressSync];
 const LIMITS = { bytesMax: 1e6 };
 
 function utf16(text: string, order: 'le' | 'be'): Buffer {
@@ -72,9 +69,6 @@ test('text: invalid bytes and NUL characters are refused wherever they are', asy
     [Buffer.from('504b030414000600', 'hex'), /ZIP.*xlsx/],
     [Buffer.from('BZh91AY&SY'), /bunzip2/],
   ];
-  if (zstdCompressSync === undefined) {
-    refused.push([Buffer.from('28b52ffd0458', 'hex'), /22\.15.*zstd -d/]);
-  }
   for (const [file, message, name] of refused) {
     const options = { ...LIMITS, encoding: await loadEncoding(name) };
     t.throws(() => decodeText(file, options), { message });

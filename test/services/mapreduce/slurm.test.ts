@@ -25,7 +25,7 @@ test("slurm: a task's script reports the node and its missing requirements", inS
   };
   const cases: [string, string, RegExp][] = [
     ['/no/node', '/bin/sh', /^error: node n7 has no Node.js: .*\/no\/node/m],
-    [program('old', 'echo v12.22.9'), '/bin/sh', /^error: node n7 has Node.js v12.* too old/m],
+    [program('old', 'echo v24.9.0'), '/bin/sh', /^error: node n7 needs Node.js 26, .* v24/m],
     [program('bad', 'echo no GLIBC >&2; exit 1'), '/bin/sh', /^error: node n7 cannot .*GLIBC/m],
     ['/bin/echo', '/no/main.js', /^error: node n7 does not see \/no\/main.js$/m],
   ];

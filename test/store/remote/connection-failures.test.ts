@@ -153,10 +153,7 @@ test('remote store: it closes only if another cluster has replaced its own', asy
 
 test('remote store: it takes over once, and closes when its replicas stop', async (t) => {
   const events: unknown[] = [];
-  let stop = (): void => {};
-  const stopped = new Promise<void>((resolve) => {
-    stop = resolve;
-  });
+  const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
   const owned = { replicas: { health: 'health' }, stopped, close: () => events.push('close') };
   const attempts = [undefined, owned as unknown as Store];
   const servers = new ScriptedServers({ a: welcome() }, { takeOver: async () => attempts.shift() });

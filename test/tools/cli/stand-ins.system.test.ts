@@ -25,12 +25,12 @@ test('charts: names the stand-ins, and blocks the network, writes and processes'
       await new Promise((end) => setTimeout(end));
       allowed.push('PATH' in process.env);
       const url = 'http://127.0.0.1:${(server.address() as AddressInfo).port}';
-      const description = [...allowed, await fetch(url).catch((it) => it.cause.message)].join();
+      const description = [...allowed, await fetch(url).catch((it) => it.cause.code)].join();
       const makeLamp = (api) => createMachine({ description, on: { [Events.FLIP]: {} } });`,
     'client.ts': "throw new Error('SHOP_URL is not set');",
   });
   const { stdout, stderr } = await conclave(['charts', 'lamp.ts', '--list'], { cwd });
-  t.match(stdout, /^makeLamp +false,false,false,the network is blocked/);
+  t.match(stdout, /^makeLamp +false,false,false,ERR_ACCESS_DENIED/);
   t.notOk(existsSync(join(cwd, 'written')));
   const lines = [
     'lamp.ts runs with stand-ins for:',

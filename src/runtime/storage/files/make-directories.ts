@@ -4,8 +4,8 @@ import { dirname } from 'node:path';
 
 /**
  * Creates a directory and its missing parents, and calls `made` for each one created. `mode`
- * applies to the directory itself, not to its parents. This avoids `mkdir` with `recursive`, which
- * loops forever on Node 20 where no directory can be created, as in /proc.
+ * applies to the directory itself, not to its parents. `mkdir` with `recursive` would apply it to
+ * the parents too, and reports only the first directory that it creates.
  */
 export function makeDirectories(path: string, made?: (path: string) => void, mode = 0o777): void {
   if (isDirectory(path)) return;

@@ -16,7 +16,6 @@ import type {
 import { flushOutput, redirectOutput } from '../../../runtime/loader/thread-output.js';
 import { threadCpuMicros } from '../../../runtime/platform/cpu-wait.js';
 import { removeFile, removeTree } from '../../../runtime/storage/files/held-files.js';
-import { performance } from '../../../runtime/support/timers.js';
 import type { App } from '../app.js';
 import { loadApp } from '../app-loader.js';
 import { failureOf } from '../attempt-errors.js';
@@ -73,7 +72,7 @@ export default async function run(request: WorkerRequest): Promise<WorkerReply> 
 
 async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promise<WorkerReply> {
   const { job, id } = attempt;
-  const startMicros = cpuMicros();
+  const startMicros = threadCpuMicros();
   const app = await loadOnce(job);
   const scratch = scratchPath(job.directory, id);
   const path = resultPath(job.directory, id);
@@ -94,7 +93,7 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
       pairsOut: progress.pairs - (result.droppedPairs ?? 0),
       bytesOut: result.files.reduce((sum, file) => sum + file.bytes, 0),
       spills: result.spills,
-      cpuMicros: cpuMicros() - startMicros,
+      cpuMicros: threadCpuMicros() - startMicros,
       ...(result.skipped !== undefined && { skipped: result.skipped }),
       ...(result.named.length > 0 && { named: result.named }),
     };
@@ -104,15 +103,4 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
     removeFile(positionPath(job.directory, id));
     removeTree(scratch);
   }
-}
-
-/**
- * Returns the CPU time of this thread. Linux reports it per thread. On other systems Node.js 20
- * offers only the event loop's active time, which includes waiting for the disk.
- */
-function cpuMicros(): number {
-  const micros = threadCpuMicros();
-  return Math.round(
-    Number.isNaN(micros) ? performance.eventLoopUtilization().active * 1000 : micros,
-  );
 }

@@ -4,7 +4,7 @@
  * abort.
  *
  * A thread is not enough to contain an out-of-memory error. V8 allows only a small margin above the
- * heap limit, and aborts the whole process if one allocation exceeds it (Node.js 20).
+ * heap limit, and aborts the whole process if one allocation exceeds it.
  */
 
 import { type ChildProcess, fork } from 'node:child_process';

@@ -138,7 +138,7 @@ node=${quoted(node)}
 main=${quoted(main)}
 [ -x "$node" ] || node=$(command -v node) || fail ${quoted(noNode)}
 version=$("$node" --version 2>&1) || fail "cannot run $node: $version"
-case $version in v?.* | v1?.*) fail "has Node.js $version, which is too old: $node" ;; esac
+case $version in v?.* | v1?.* | v2[0-5].*) fail "needs Node.js 26, but $node is $version" ;; esac
 [ -r "$main" ] || fail ${quoted(`does not see ${main}`)}
 trap 'exit 143' TERM
 task=$SLURM_ARRAY_TASK_ID

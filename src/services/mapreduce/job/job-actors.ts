@@ -33,7 +33,7 @@ export class JobActors implements JobControl {
   readonly #alive = new Set<Address>();
   readonly #environment: JobEnvironment;
   readonly #onEvent: OnEvent;
-  #fail: (error: Error) => void = () => {};
+  readonly #fail: (error: Error) => void;
   #workersCount = 0;
   #isClosing = false;
   #laterWorkers: NodeJS.Timeout | undefined;
@@ -70,9 +70,7 @@ export class JobActors implements JobControl {
     this.client = system.endpoint(CLIENT);
     this.#environment = environment;
     this.#onEvent = onEvent;
-    this.lost = new Promise<never>((_, reject) => {
-      this.#fail = reject;
-    });
+    ({ promise: this.lost, reject: this.#fail } = Promise.withResolvers<never>());
     // Prevent an unhandled rejection before the caller awaits the promise.
     this.lost.catch(() => {});
   }

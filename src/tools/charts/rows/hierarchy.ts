@@ -2,7 +2,6 @@
  * Prepares a nested graph for the row layout. It orders the children of each state, and decides
  * which edges are drawn as lines and which as connectors.
  */
-import { groupsOf } from '../groups.js';
 import type { Block } from './level.js';
 import { readingOrder } from './order.js';
 
@@ -90,7 +89,7 @@ export function hierarchyOf(
       ...pathBetween(source, target),
     };
   });
-  const byLevel = groupsOf(
+  const byLevel = Map.groupBy(
     courses.filter(({ sharedBy }) => !sharedBy),
     ({ common }) => common,
   );
@@ -139,7 +138,7 @@ function treeOf(node: RowNode | undefined, parent: Tree | undefined): Tree {
 }
 
 function drawnEdges(edges: readonly RowEdge[]): Pick<Course, 'edge' | 'omitted'>[] {
-  const groups = [...groupsOf(edges.keys(), (at) => edges[at]?.from).values()];
+  const groups = [...Map.groupBy(edges.keys(), (at) => edges[at]?.from).values()];
   let limit = EDGES_MAX;
   while (limit > 1 && groups.reduce((n, it) => n + Math.min(it.length, limit), 0) > EDGES_MAX) {
     limit = Math.floor(limit * 0.9);

@@ -143,10 +143,9 @@ function xstateVersions(file: string): string[] {
   return [version, range].flatMap((it) => /^[~^]?(\d+)[^|]*$/.exec(it || '')?.[1] ?? []);
 }
 
-/** Forbids writes, child processes and native addons. The watchdog needs a thread. */
+/** Forbids writes, the network, child processes and native addons. The watchdog needs a thread. */
 function restrictingFlags(): string[] {
-  const flag = ['--permission', '--experimental-permission'].find((it) => {
-    return process.allowedNodeEnvironmentFlags.has(it);
-  });
-  return flag === undefined ? [] : [flag, '--allow-fs-read=*', '--allow-worker', '--no-warnings'];
+  // Bun and Deno lack the permission model of Node.js.
+  if (!process.allowedNodeEnvironmentFlags.has('--permission')) return [];
+  return ['--permission', '--allow-fs-read=*', '--allow-worker', '--no-warnings'];
 }

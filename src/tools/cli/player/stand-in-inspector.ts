@@ -10,8 +10,6 @@
  * all variables and removes the globals that the project tests for. It also replaces a stand-in
  * with undefined if the first run neither called it nor read one of its fields.
  */
-import dgram from 'node:dgram';
-import net from 'node:net';
 import { parse } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -35,7 +33,6 @@ export interface StandInCharts extends Omit<WatchResult, 'machines' | 'firstMiss
 }
 
 export async function inspect(url: string, bundle: Bundle): Promise<StandInCharts> {
-  blockNetwork();
   // A library that finds the real `process` must not find credentials in it.
   process.env = {};
   // Background work of the application often fails with stand-ins, and does not affect the chart.
@@ -93,17 +90,4 @@ async function changedIn<T extends FoundMachine>(
   });
   // The other branch of a condition can throw, or await a promise that never settles.
   return await Promise.race([changed, setTimeout(RERUN_MS, [])]).catch(() => []);
-}
-
-/**
- * The bundle gets no built-in module and no `fetch`, but a library can find the real global object.
- * The permission model of Node.js covers the network only from version 25.
- */
-function blockNetwork(): void {
-  const refuse = (): never => {
-    throw new Error('the network is blocked while Conclave looks for machines');
-  };
-  net.Socket.prototype.connect = refuse;
-  net.Server.prototype.listen = refuse;
-  dgram.Socket.prototype.bind = refuse;
 }

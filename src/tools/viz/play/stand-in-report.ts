@@ -1,5 +1,4 @@
 /** Describes the stand-ins of a file, for the command and for the player. */
-import { groupsOf } from '../../charts/groups.js';
 import { type Replacement, UNDECLARED } from './stand-in-host.js';
 
 /** The command shortens longer lists. The player shows all stand-ins. */
@@ -9,7 +8,7 @@ const ITEMS_MAX = 8;
 export function replacementLines(replaced: readonly Replacement[], max = ITEMS_MAX): string[] {
   const rank = (it: Replacement): number => Number(it.isDirect) + Number(it.reason === UNDECLARED);
   const sorted = replaced.toSorted((a, b) => rank(b) - rank(a));
-  const groups = [...groupsOf(sorted, (it) => it.reason)];
+  const groups = [...Map.groupBy(sorted, (it) => it.reason)];
   const lines = groups.map(([reason, all]) => {
     const names = all.map((it) => it.name);
     return `${listOf(names, max)} (${reason})`;

@@ -30,10 +30,7 @@ test('a store with an instance of each status', async (t) => {
   });
   const warnings = t.capture(process, 'emitWarning');
   const reported = new Set<unknown>();
-  let onAllReported = (): void => {};
-  const allReported = new Promise<void>((resolve) => {
-    onAllReported = resolve;
-  });
+  const { promise: allReported, resolve: onAllReported } = Promise.withResolvers<void>();
   const onError = ({ id }: Untyped) => {
     if (reported.add(id).size === 3) onAllReported();
     fail();
