@@ -155,7 +155,7 @@ export class LogCache {
       throw new RangeError(`entry ${first} does not follow entry ${this.#lastIndex}`);
     }
     const chunk = this.#chunkFor(first, packed.length);
-    for (let at = 0; at < packed.length; ) {
+    for (let at = 0; at < packed.length;) {
       at = endOf(packed, at);
       noteEnd(chunk, chunk.usedBytes + at);
     }
@@ -378,7 +378,7 @@ export function packEntries(entries: readonly Uint8Array[]): Uint8Array {
 /** Returns views of the entries in a packed block. */
 export function unpackEntries(packed: Uint8Array): Uint8Array[] {
   const entries: Uint8Array[] = [];
-  for (let at = 0; at < packed.length; ) {
+  for (let at = 0; at < packed.length;) {
     const end = endOf(packed, at);
     entries.push(packed.subarray(at + LENGTH_BYTES, end));
     at = end;

@@ -39,7 +39,7 @@ async function measure(dataDir: string, context: RunContext): Promise<Row[]> {
   const phase = async (name: string, count: number): Promise<Row[]> => {
     context.progress(name);
     const before = writtenBytes();
-    for (let next = 0; next < count; ) {
+    for (let next = 0; next < count;) {
       signal.throwIfAborted();
       const length = Math.min(count - next, Math.ceil(BURST_BYTES / value.length));
       await Promise.all(Array.from({ length }, () => clerk.put(`key-${next++ % keys}`, value)));

@@ -3,8 +3,7 @@ import { assign, createMachine, sendTo } from 'xstate';
 import { defineSystem, member } from '../src/services/system/index.js';
 
 type AccountEvent =
-  | { readonly type: 'transfer'; readonly to: string }
-  | { readonly type: 'credit' };
+  { readonly type: 'transfer'; readonly to: string } | { readonly type: 'credit' };
 
 const account = createMachine({
   id: 'account',

@@ -119,7 +119,7 @@ export function makeLog(path: string, sizeBytes: number): void {
   const random = makeRandom(20261231);
   const pick = (...choices: string[]) => choices[random() % choices.length];
   const file = openSync(path, 'w');
-  for (let written = 0; written < sizeBytes; ) {
+  for (let written = 0; written < sizeBytes;) {
     let text = '';
     while (text.length < Math.min(BUFFER_BYTES, sizeBytes - written)) {
       const time = new Date(LOG_START_MS + (random() % LOG_SPAN_MS)).toISOString();

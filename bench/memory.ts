@@ -59,7 +59,7 @@ function measureSystem(
 
 /** Waits until memory stops growing. Followers keep restoring after the leader starts serving. */
 async function residentMb(port: number, signal: AbortSignal): Promise<number> {
-  for (let before = await presentMb(port); ; ) {
+  for (let before = await presentMb(port); ;) {
     await sleep(SETTLED_MS, undefined, { signal });
     const now = await presentMb(port);
     if (now < before * (1 + SETTLED_GROWTH)) return now;

@@ -9,7 +9,7 @@ export function* inPieces(
   bytes: Uint8Array,
   lengths: Iterator<number>,
 ): Generator<Uint8Array, void, void> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + Math.max(1, lengths.next().value as number);
     const piece = new Uint8Array(bytes.subarray(at, end));
     yield piece;

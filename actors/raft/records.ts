@@ -126,7 +126,7 @@ export function writeEntries(
   { log, cache, first, last }: EntriesRange,
   write: (record: readonly Uint8Array[], isLast: boolean) => void,
 ): void {
-  for (let from = first; from <= last; ) {
+  for (let from = first; from <= last;) {
     const end = endOfRecord(cache, from, last);
     const header = entriesHeader(from, runsOf(log, from, end));
     write([header, ...cache.slice(from, end)], end === last);

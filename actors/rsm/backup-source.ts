@@ -185,7 +185,7 @@ class ChunkedSnapshot {
 
   writeNext(writer: ByteWriter): void {
     this.nextNumber++;
-    for (let left = CHUNK_BYTES(); left > 0; ) {
+    for (let left = CHUNK_BYTES(); left > 0;) {
       if (this.#rest.length === 0) {
         const { done, value } = this.#pieces.next();
         if (done === true) return;

@@ -485,7 +485,7 @@ export class Rsm implements RaftService {
     const { sliceBytes, yieldsAtStartup } = this.#pace;
     const { until = 0, upTo = 0 } = this.#pauseLimit ?? {};
     const isReplay = this.#ledTerm === 0 && now < until && this.replicated.lastApplied < upTo;
-    for (let left = sliceBytes; left > 0 && !this.#backlog.isEmpty; ) {
+    for (let left = sliceBytes; left > 0 && !this.#backlog.isEmpty;) {
       left -= ENTRY_BYTES + this.#backlog.step(sliceBytes, 1);
     }
     if (this.#backlog.isEmpty) {

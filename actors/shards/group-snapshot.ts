@@ -72,7 +72,7 @@ function* framed(
   pieces: Iterable<Uint8Array>,
 ): Generator<Uint8Array, void, Uint8Array | undefined> {
   const iterator: Iterator<Uint8Array, unknown, Uint8Array | undefined> = pieces[Symbol.iterator]();
-  for (let next = iterator.next(); next.done !== true; ) {
+  for (let next = iterator.next(); next.done !== true;) {
     const piece = next.value;
     if (piece.length < SMALL_BYTES()) {
       yield new ByteWriter(4 + piece.length).bytes(piece).finish();

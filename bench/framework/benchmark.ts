@@ -26,15 +26,7 @@
 
 /** The command-line flags that set options. `--timeout` sets the options `from` and `to`. */
 export type Flag =
-  | 'nodes'
-  | 'timeout'
-  | 'loss'
-  | 'latency'
-  | 'clients'
-  | 'size'
-  | 'groups'
-  | 'duration'
-  | 'rate';
+  'nodes' | 'timeout' | 'loss' | 'latency' | 'clients' | 'size' | 'groups' | 'duration' | 'rate';
 
 /** A numeric setting that the user can override with `--option name=value`. */
 export interface BenchmarkOption {

@@ -4,8 +4,7 @@ import { type LoadSpec, MailboxLoad } from './mailbox-load.js';
 
 /** Messages from the benchmark: first the ports to the other workers, then the load. */
 export type ToBarePeer =
-  | { readonly ports: readonly (readonly [string, MessagePort])[] }
-  | { readonly load: LoadSpec };
+  { readonly ports: readonly (readonly [string, MessagePort])[] } | { readonly load: LoadSpec };
 
 const ports = new Map<string, MessagePort>();
 const load = new MailboxLoad(

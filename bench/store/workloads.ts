@@ -128,7 +128,7 @@ export async function transferRate(round: Round): Promise<number> {
   const rate = await rateOf(round, 1, async (client) => {
     const from = random.below(ACCOUNTS);
     const to = (from + 1 + random.below(ACCOUNTS - 1)) % ACCOUNTS;
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const entries = await client.read([keyOf(from), keyOf(to)]);
       isDone = await client.commit(
         entries.map((it, at) => ({ ...it, value: String(Number(it.value) + (at ? 1 : -1)) })),

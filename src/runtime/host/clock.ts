@@ -157,7 +157,7 @@ export class ProcessClock {
     const wasSet = stepMicros > upMicros + errorMicros;
     this.#measuredMicros += Math.floor(wasSet ? upMicros - errorMicros : stepMicros);
     const own = BigInt(this.#measuredMicros);
-    for (let total = Atomics.load(this.#words, SUSPENDED); total < own; ) {
+    for (let total = Atomics.load(this.#words, SUSPENDED); total < own;) {
       total = Atomics.compareExchange(this.#words, SUSPENDED, total, own);
     }
   }

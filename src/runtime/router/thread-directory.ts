@@ -45,9 +45,7 @@ const encoder = new TextEncoder();
  * there are no other servers.
  */
 export type ClusterClock =
-  | { readonly epochMicros: number; readonly errorMicros: number }
-  | 'alone'
-  | undefined;
+  { readonly epochMicros: number; readonly errorMicros: number } | 'alone' | undefined;
 
 /**
  * One thread's view of the table, with a local cache.

@@ -134,11 +134,7 @@ export type MapBytesFunction = (
  *   values.length > 1 ? values : null;
  */
 export type ReduceResult =
-  | string
-  | number
-  | null
-  | Iterable<string | number>
-  | AsyncIterable<string | number>;
+  string | number | null | Iterable<string | number> | AsyncIterable<string | number>;
 
 /**
  * An app's `reduce`, which returns the output value for a key. `values` are the strings and numbers

@@ -14,9 +14,7 @@ import { encodeMessage } from './messaging/messages.js';
  * const requests: SystemRequest[] = ['pay', { type: 'add', id: 7 }, { send: 'cancel', times: 1 }];
  */
 export type SystemRequest =
-  | string
-  | AnyEventObject
-  | ({ readonly send: string | AnyEventObject } & RequestOptions);
+  string | AnyEventObject | ({ readonly send: string | AnyEventObject } & RequestOptions);
 
 interface RequestOptions {
   readonly times?: number;

@@ -31,9 +31,7 @@ type NamesOfLogic<Logic> = Logic extends { src: infer Source; id: infer Id }
 type GeneratedName = `${number}.${string}` | `xstate.invoke.${string}`;
 
 type KnownName<Machine> =
-  | NamesOfLogic<LogicOf<Machine>>
-  | SetupOf<Machine>['action']['type']
-  | GeneratedName;
+  NamesOfLogic<LogicOf<Machine>> | SetupOf<Machine>['action']['type'] | GeneratedName;
 
 type InputsOf<Logic, Name> = Logic extends { logic: infer Actor }
   ? Name extends NamesOfLogic<Logic>

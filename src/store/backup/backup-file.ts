@@ -193,7 +193,7 @@ function* check(name: string): Generator<number, VerifiedBackup, Buffer> {
   const hash = createHash('sha256').update(fileHead(version));
   let headerText: string | undefined;
   let offsets: number[] = [];
-  for (let at = FILE_HEAD_BYTES; ; ) {
+  for (let at = FILE_HEAD_BYTES; ;) {
     const head = yield* take(RECORD_HEAD_BYTES);
     const [kind, length] = [head.readUInt8(0), head.readUInt32LE(1)];
     if (kind < HEADER || kind > END || length > RECORD_BYTES_MAX) {
@@ -262,7 +262,7 @@ export class BackupReader {
 
   /** Reads a shard's snapshot from a verified file. Each piece is valid until the next is read. */
   *shardAt(offset: number): Generator<Uint8Array> {
-    for (let at = offset; ; ) {
+    for (let at = offset; ;) {
       const head = this.#read(at, RECORD_HEAD_BYTES);
       const [kind, length] = [head.readUInt8(0), head.readUInt32LE(1)];
       if (kind !== DATA) return;

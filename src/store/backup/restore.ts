@@ -70,7 +70,7 @@ export async function verifyBackup(options: VerifyOptions): Promise<BackupInfo> 
   checkOptions('verifyBackup', options, { from: 0, signal: 0 });
   const [source, signal] = [sourceOf(options), signalOf(options)];
   if (typeof source === 'string') return (await verifyFile(source, { signal })).info;
-  for (const pieces = verifyStream(source, signal); ; ) {
+  for (const pieces = verifyStream(source, signal); ;) {
     const step = await pieces.next();
     if (step.done === true) return step.value.info;
   }

@@ -29,9 +29,7 @@ export interface StoredMember {
 
 /** What answered at an address: this process, a server of some cluster, or nothing. */
 export type ProbeResult =
-  | 'self'
-  | { readonly cluster: string | null }
-  | { readonly failure: string };
+  'self' | { readonly cluster: string | null } | { readonly failure: string };
 
 /** `isUnconfirmed` means that `place` did not reach this server. */
 export type OwnAddress = { readonly place: string; readonly isUnconfirmed?: boolean } & (

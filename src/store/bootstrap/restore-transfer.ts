@@ -44,7 +44,7 @@ export async function copyRestore(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   async function* pieces(): AsyncGenerator<Uint8Array> {
-    for (let offset = 0; offset < restore.sizeBytes; ) {
+    for (let offset = 0; offset < restore.sizeBytes;) {
       const { piece } = await ask({ type: RESTORE_QUESTION, offset }, PIECE_MS);
       if (typeof piece !== 'string' || piece === '') throw new Error('it no longer has the backup');
       const bytes = Buffer.from(piece, 'base64');

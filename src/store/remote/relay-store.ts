@@ -6,11 +6,7 @@ import type { Store } from '../store.js';
 type Replicas = Store['replicas'];
 type Peers = NonNullable<Store['topology']['peers']>;
 type PeersField =
-  | 'address'
-  | 'addresses'
-  | 'configurationFallback'
-  | 'restoredFrom'
-  | 'unservedNodes';
+  'address' | 'addresses' | 'configurationFallback' | 'restoredFrom' | 'unservedNodes';
 
 interface RelayPeers extends Pick<Peers, PeersField> {
   readonly availability: Omit<Peers['availability'], 'unserved'>;

@@ -133,7 +133,7 @@ export function quietOrder<State>(
   const { call, end } = spans;
   const ops = byCall(spans);
   let reached: readonly Reached<State>[] = [{ state: model.init(), op: -1, before: undefined }];
-  for (let from = 0; from < ops.length; ) {
+  for (let from = 0; from < ops.length;) {
     let last = end[ops[from] as number] as number;
     let to = from + 1;
     for (; to < ops.length && (call[ops[to] as number] as number) <= last; to++) {

@@ -62,7 +62,7 @@ export function overlapGroups<O extends Interval, D extends Interval>(
   };
   let next = 0;
   for (const demand of demands) {
-    for (let offer = offers[next]; offer !== undefined && offer.start <= demand.start; ) {
+    for (let offer = offers[next]; offer !== undefined && offer.start <= demand.start;) {
       const { start } = offer;
       groupAt(start, (group) => group.demandsEnd >= start).addOffer(offer);
       offer = offers[++next];

@@ -18,8 +18,7 @@ type Executor<T> = (
 type Handler<T, R> = ((value: T) => R | PromiseLike<R>) | null;
 
 export type Settled<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: unknown };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: unknown };
 
 /**
  * The state of the native promise is unused. The inherited methods, such as `catch`, `finally` and

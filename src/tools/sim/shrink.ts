@@ -257,7 +257,7 @@ class Shrinker {
 
   #reduce(start: FailedRun): void {
     let run = start;
-    for (let cost = Infinity; costOf(run) < cost; ) {
+    for (let cost = Infinity; costOf(run) < cost;) {
       cost = costOf(run);
       run = this.#reduceShape(this.#removeChunks(this.#removeSources(run)));
     }
@@ -290,7 +290,7 @@ class Shrinker {
   /** Delta debugging: removes halves, then quarters, and so on down to single choices. */
   #removeChunks(start: FailedRun): FailedRun {
     let run = start;
-    for (let size = run.choices.length; size > 1; ) {
+    for (let size = run.choices.length; size > 1;) {
       size = Math.ceil(Math.min(size, run.choices.length) / 2);
       // Late choices go first, because their removal leaves most of the run unchanged.
       for (let end = run.choices.length; end > 0 && this.#events < this.#eventsLimit; end -= size) {

@@ -28,7 +28,7 @@ test('shards: a value larger than an entry of the log moves in chunks that fit',
   }
   const copy = new ShardCopy(1, content);
   const pieces: Uint8Array[] = [];
-  for (let isEnd = false; !isEnd; ) {
+  for (let isEnd = false; !isEnd;) {
     const chunk = copy.chunk({ copy: 1, at: pieces.length, isContent: true }, false);
     if (typeof chunk === 'string') throw new Error(`chunk ${pieces.length}: ${chunk}`);
     pieces.push(chunk.bytes);

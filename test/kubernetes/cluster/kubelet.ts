@@ -14,8 +14,7 @@ const NODES = ['node-a', 'node-b', 'node-c'];
  * - `controllers-paused`: the controller manager does not run.
  */
 export type ClusterFault =
-  | `${'node-lost' | 'pod-down' | 'pod-oom' | 'pod-lingers'} ${string}`
-  | 'controllers-paused';
+  `${'node-lost' | 'pod-down' | 'pod-oom' | 'pod-lingers'} ${string}` | 'controllers-paused';
 
 interface EndpointSlice {
   readonly metadata: Metadata;

@@ -169,7 +169,7 @@ test('host: an actor pauses between turns; messages queue, and a timer fires lat
   });
   // The actor pauses at the latest when the first message wakes it. Its interval then stops
   // counting.
-  for (let last = -1; last !== count[0] || system.now() < due; ) {
+  for (let last = -1; last !== count[0] || system.now() < due;) {
     last = count[0] as number;
     await new Promise((resolve) => setTimeout(resolve, 60));
   }

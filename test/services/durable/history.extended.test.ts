@@ -14,7 +14,7 @@ type Store = Durable<typeof machines>;
 /** Reads every instance, in pages of one. */
 async function contentsOf(durable: Store) {
   const all = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const { value: item } = await durable.list('m', { cursor, limit: 1 }).next();
     if (!item) return all;
     const { snapshot: _, ...fields } = item;

@@ -10,7 +10,7 @@ test('a migrate that never returns fails the calls to its instance only', async 
   for (const id of ['bad', 'good']) await old.create(id);
   let hangs = 0;
   const m: Migrate = (it) => {
-    if (it.id === 'bad') for (hangs++; ; );
+    if (it.id === 'bad') for (hangs++; ;);
     return it;
   };
   const process = cluster.start(createMachine({ version: '2' }), { migrate: { m }, leaseMs: 100 });

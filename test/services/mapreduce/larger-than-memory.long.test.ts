@@ -23,7 +23,7 @@ const MEMORY_MB_MAX = 500;
 function generate(path: string, bytes: number, header: string, lineOf: (n: number) => string) {
   const fd = openSync(path, 'w');
   let lines = 0;
-  for (let written = writeSync(fd, header); written < bytes; ) {
+  for (let written = writeSync(fd, header); written < bytes;) {
     written += writeSync(fd, Array.from({ length: 1000 }, () => lineOf(lines++)).join(''));
   }
   closeSync(fd);

@@ -122,7 +122,7 @@ test('list filters and pages, count adds up, and timers have due times', async (
     [{ status: 'done' }, 2],
   ] as const) {
     const listed: any[] = [];
-    for (let length = -1; listed.length > length; ) {
+    for (let length = -1; listed.length > length;) {
       length = listed.length;
       listed.push(
         ...(await orders.list({ ...options, limit: 2, cursor: listed.at(-1)?.cursor, ...FOREVER })),

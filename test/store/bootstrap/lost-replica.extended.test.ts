@@ -40,7 +40,7 @@ test('servers: a lost replica does not start empty and complete a majority', asy
   });
 
   // Group 1 has only its replica on a left. An empty g1n2@b would give it a majority.
-  for (let refusals = 0; refusals < ATTEMPTS; ) {
+  for (let refusals = 0; refusals < ATTEMPTS;) {
     const reply = await askOnce(port, 'SET', 'other', 'without a majority');
     if (reply === 'OK') return void t.fail('a write was committed with the lost replica');
     if (/No leader answered/.test(String(reply))) refusals++;

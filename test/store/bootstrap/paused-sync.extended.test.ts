@@ -52,7 +52,7 @@ test('servers: a pause during a sync does not stretch timeouts as a slow disk do
 
   // The error names the request timeout: 5 s, or 20 syncs if that is more. The first request may
   // start before the replica has reported its sync latency.
-  for (let errors = 0; errors < 2 && t.passing(); ) {
+  for (let errors = 0; errors < 2 && t.passing();) {
     const client = new WireClient(paused.port);
     // A server without a leader closes its connections from time to time.
     const reply = await client.ask('SET', 'k', 'after').catch(() => undefined);

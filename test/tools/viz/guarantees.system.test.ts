@@ -439,7 +439,7 @@ function useControl(run: StoryRun, random: Prng): void {
   const play = (): void => {
     run.play();
     const micros = random.pick([160.5, 1_600, 16_000, 1_600_000]);
-    for (let frames = 30; frames > 0 && run.isScripted && run.advance(micros) === 'going'; )
+    for (let frames = 30; frames > 0 && run.isScripted && run.advance(micros) === 'going';)
       frames--;
   };
   const kind = random.pick(['election', 'commit', 'violation'] as const);

@@ -35,7 +35,6 @@ async function checkViews(t: Test, page: Page): Promise<void> {
     await click(page, tab === 'chart' ? 'Menu' : 'Jump');
     const builtIn =
       /Raft|MapReduce|[Tt]ask|[Ee]lection|leader|commit|Logs|[Hh]eartbeat|custom|group/;
-    // biome-ignore lint/performance/useDomNodeTextContent: only the visible text matters
     t.notMatch(await page.innerText('body'), builtIn, tab);
     await page.keyboard.press('Escape');
   }

@@ -10,7 +10,7 @@ const CALL_BYTES_MAX = 1 << 30;
 
 /** Writes all of `bytes` at `position`, or by default at the descriptor's current position. */
 export function writeFully(fd: number, bytes: Uint8Array, position?: number): void {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const wanted = Math.min(CALL_BYTES_MAX, bytes.length - done);
     const count = writeSync(
       fd,

@@ -270,7 +270,7 @@ class BlockWriter {
   }
 
   append(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.byteLength; ) {
+    for (let at = 0; at < bytes.byteLength;) {
       const part = bytes.subarray(at, at + this.#block.byteLength - this.#used);
       this.#block.set(part, this.#used);
       this.#used += part.byteLength;
@@ -311,7 +311,7 @@ function readBlocks(
   const end = Math.min(sizeBytes, offset + length);
   const isOne = Math.floor(offset / blockBytes) === Math.floor((end - 1) / blockBytes);
   const bytes = isOne || end <= offset ? undefined : new Uint8Array(end - offset);
-  for (let at = offset; at < end; ) {
+  for (let at = offset; at < end;) {
     const number = Math.floor(at / blockBytes);
     const start = at - number * blockBytes;
     const part = read(number).subarray(start, start + end - at);

@@ -164,7 +164,7 @@ function mayBeActive(
 ): boolean {
   const isOnPath = (node: AnyStateNode): boolean => `${path}.`.startsWith(`${pathOfState(node)}.`);
   let nearest = root;
-  for (let next: AnyStateNode | undefined = root; next !== undefined; ) {
+  for (let next: AnyStateNode | undefined = root; next !== undefined;) {
     nearest = next;
     next = Object.values(nearest.states).find(isOnPath);
   }

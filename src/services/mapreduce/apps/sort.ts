@@ -14,7 +14,7 @@ export const splittable = true;
 export const combine = 'sum';
 
 export function mapBytes(_file: string, bytes: Uint8Array, emit: EmitBytes): undefined {
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const lineFeed = bytes.indexOf(LINE_FEED, start);
     const end = lineFeed < 0 ? bytes.length : lineFeed;
     const isCrlf = end === lineFeed && bytes[end - 1] === CARRIAGE_RETURN;

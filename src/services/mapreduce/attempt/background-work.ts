@@ -40,7 +40,7 @@ export class BackgroundWork {
   async begin(): Promise<void> {
     this.#lateCall = undefined;
     this.#before = this.#active();
-    for (let same = 0; same < STABLE_SAMPLES; ) {
+    for (let same = 0; same < STABLE_SAMPLES;) {
       await sleep(1);
       const lasting = without(this.#before, without(this.#before, this.#active()));
       same = lasting.length === this.#before.length ? same + 1 : 0;

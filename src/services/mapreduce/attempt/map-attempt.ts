@@ -193,7 +193,7 @@ class MapRunner {
     const skip = this.#skip.filter(({ input }) => input === split.input);
     const skipped = new Set(skip.map(({ offset }) => offset));
     let line = place.line;
-    for (let start = 0; start < bytes.length; ) {
+    for (let start = 0; start < bytes.length;) {
       const lineFeed = bytes.indexOf(LINE_FEED, start);
       const end = lineFeed < 0 ? bytes.length : lineFeed + 1;
       const offset = place.offset + start;

@@ -14,7 +14,7 @@ const BLOCK_BYTES = 1 << 16;
 export function hasCrLineEndings(fd: number, sizeBytes: number): boolean {
   const buffer = Buffer.allocUnsafe(Math.min(BLOCK_BYTES, sizeBytes));
   let hasReturn = false;
-  for (let position = 0; position < sizeBytes; ) {
+  for (let position = 0; position < sizeBytes;) {
     const wanted = buffer.subarray(0, sizeBytes - position);
     const block = buffer.subarray(0, readFully(fd, wanted, position));
     if (block.length === 0) break;
@@ -55,7 +55,7 @@ export async function convertCrLineEndings(
   try {
     if (!hasCrLineEndings(handle.fd, sizeBytes) || isKept()) return;
     const buffer = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       signal?.throwIfAborted();
       const { bytesRead } = await handle.read(buffer, 0, BLOCK_BYTES, position);
       if (bytesRead === 0) return;

@@ -141,7 +141,7 @@ async function* plannedBytesOf(input: InputFile): AsyncGenerator<Buffer> {
   const handle = await open(path);
   try {
     requireUnchanged(handle.fd, file, fingerprint);
-    for (let position = 0; position < sizeBytes; ) {
+    for (let position = 0; position < sizeBytes;) {
       const buffer = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, sizeBytes - position));
       const { bytesRead } = await handle.read(buffer, 0, buffer.length, position);
       if (bytesRead === 0) throw inputChanged(file, 'it was truncated');
@@ -185,7 +185,7 @@ async function peekHead(
 ): Promise<{ readonly head: Buffer; readonly chunks: AsyncIterable<Buffer> }> {
   const iterator = file[Symbol.asyncIterator]();
   const parts: Buffer[] = [];
-  for (let size = 0; size < HEAD_BYTES; ) {
+  for (let size = 0; size < HEAD_BYTES;) {
     const { done, value } = await iterator.next();
     if (done === true) break;
     parts.push(value);

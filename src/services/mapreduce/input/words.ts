@@ -64,7 +64,7 @@ export function forEachWord(bytes: Uint8Array, found: (start: number, end: numbe
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
   /** The start of the current word, or -1 between words. */
   let start = -1;
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     if (at + SPAN_BYTES <= length) {
       const a = view.getInt32(at, true);
       const b = view.getInt32(at + 4, true);

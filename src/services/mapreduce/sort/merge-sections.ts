@@ -46,7 +46,7 @@ function mergePass(
 ): Section[] {
   const merged: Section[] = [];
   makeScratch(options.scratch);
-  for (let from = 0; from < runs.length; ) {
+  for (let from = 0; from < runs.length;) {
     // Merge only as many runs as necessary: 65 runs need a merge of two, not a copy of all.
     const excess = merged.length + runs.length - from - fanIn;
     const group = runs.slice(from, from + Math.min(fanIn, excess + 1));

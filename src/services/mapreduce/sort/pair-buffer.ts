@@ -149,7 +149,7 @@ export class PairBuffer {
   /** Returns the index of the first of the sorted keys that belongs to a later partition. */
   #endOfRange(keys: Int32Array, partition: number): number {
     let low = 0;
-    for (let high = keys.length; low < high; ) {
+    for (let high = keys.length; low < high;) {
       const middle = (low + high) >> 1;
       const key = keys[middle] as number;
       const keyEnd = key + keyLengthAt(this.#block.view, key);
@@ -167,7 +167,7 @@ export class PairBuffer {
       total += count;
       return total - count;
     });
-    for (let key = HEADER_BYTES; key <= this.#used; ) {
+    for (let key = HEADER_BYTES; key <= this.#used;) {
       const partition = view.getUint16(key - PARTITION, true);
       const at = next[partition] as number;
       keys[at] = key;

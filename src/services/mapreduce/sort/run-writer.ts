@@ -125,7 +125,7 @@ export class RunWriter extends SectionFile {
 
   /** Appends each key of a stream once, with the sum of its counts. */
   writeSums(stream: RecordStream): void {
-    for (let hasPair = stream.next(); hasPair; ) {
+    for (let hasPair = stream.next(); hasPair;) {
       const keyLength = stream.keyEnd - stream.keyStart;
       const buffer = this.reserve(keyLength + COUNT_BYTES_MAX + 3 * VARINT_BYTES_MAX);
       const at = this.#writeKey(stream, buffer);

@@ -72,7 +72,7 @@ const hello: PlainCommand = (call) => {
     version = asked;
   }
   let name: string | undefined;
-  for (let at = 2; at < argv.length; ) {
+  for (let at = 2; at < argv.length;) {
     const option = wordAt(argv, at).toLowerCase();
     if (option === 'auth' && at + 2 < argv.length) {
       const failed = authenticate(call, wordAt(argv, at + 1), argv[at + 2] as Uint8Array);

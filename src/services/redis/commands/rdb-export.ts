@@ -89,7 +89,7 @@ async function* fileOf(store: Store, shards: readonly number[]) {
 
 /** Writes to the client no faster than it reads. */
 async function send({ client, services, loop }: LocalCall, bytes: Uint8Array): Promise<void> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const connection = services.clients.get(client.id);
     if (connection === undefined) throw new ExportAborted();
     if (connection.outputBytes < OUTPUT_BYTES_HIGH()) {

@@ -44,10 +44,7 @@ export type FeedRequest =
 
 /** A record, the reason why there is none, or undefined for a key without a member. */
 export type ReportedState =
-  | Uint8Array
-  | { readonly unreadable: Failure }
-  | { readonly failed: Failure }
-  | undefined;
+  Uint8Array | { readonly unreadable: Failure } | { readonly failed: Failure } | undefined;
 
 /** In a sampled feed, this follows the last state of an interval with omissions, and the stop. */
 export interface FeedSummary {

@@ -22,7 +22,7 @@ export class FileChanges {
 
   /** Resolves when a file has changed, or when the signal is aborted. */
   async next(signal: AbortSignal): Promise<void> {
-    for (let isChanged = false; !isChanged && !signal.aborted; ) {
+    for (let isChanged = false; !isChanged && !signal.aborted;) {
       isChanged = this.#checks.some((hasChanged) => hasChanged());
       // After a change, this delay lets the editor finish its save.
       await sleep(POLL_MS);

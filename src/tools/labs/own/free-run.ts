@@ -46,7 +46,7 @@ function start(raft: RaftUnderTest, { sim, nodes, setting }: World): ScenarioRun
 function* client(bed: RaftBed, pauseMillis: number): Script {
   const { lab } = bed;
   let last = { term: 0, at: 0 };
-  for (let command = 101; ; ) {
+  for (let command = 101; ;) {
     yield* sleep(pauseMillis);
     const leader = lab.all().find((server) => {
       const { isLeader = false, term = 0 } = bed.stateOf(server) ?? {};

@@ -78,7 +78,7 @@ export class EntriesClient {
   /** The last round starts after the faults, so that the watchers must still receive changes. */
   *#repeat(client: ClientProcess, activity: Activity): Coroutine {
     const { sim, plan } = this.#world;
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       yield* client.sleep(this.#world.isHealed ? MILLI : plan.thinkMicros);
       if (client.isStopping) return;
       isLast = this.#world.isHealed;

@@ -70,7 +70,7 @@ export class WatchedIncarnation {
       },
       receive: (inputs, now) => {
         // Unlike a thread, the simulator does not keep the inputs that a turn has left.
-        for (let left = inputs.length; left > 0 && this.#lastToken === undefined; ) {
+        for (let left = inputs.length; left > 0 && this.#lastToken === undefined;) {
           this.#now = now;
           left = driver.receive(inputs.slice(-left), now);
         }

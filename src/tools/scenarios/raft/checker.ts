@@ -30,8 +30,6 @@ import { checkStep, Leases } from './step-checks.js';
 import type { Step } from './targeted-faults.js';
 import type { LedgerEntry, Watched } from './watched.js';
 
-export type { LedgerEntry, Watched } from './watched.js';
-
 export interface RaftCheckerOptions {
   /** The initial members. */
   readonly initial: Configuration;

@@ -25,7 +25,7 @@ export type Sequence = Generator<
 /** Writes a large value, whole or in parts, changes it, and reads it back. */
 export function* largeValue(key: string, random: Prng, reached: (what: string) => void): Sequence {
   let value = '';
-  for (const length = random.uniform(...LARGE_BYTES); value.length < length; ) {
+  for (const length = random.uniform(...LARGE_BYTES); value.length < length;) {
     value += `${key}@${value.length};`;
   }
   const isInParts = random.bernoulli(1, 2);

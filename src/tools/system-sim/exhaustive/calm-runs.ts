@@ -86,7 +86,7 @@ export class CalmRuns {
     const { checks, attempt } = this.#parts;
     if (!this.#begin(state)) return false;
     const holds = (): boolean => checks.run('eventually', this.#actors, this.#memory) !== FAILED;
-    for (let next = 0; this.#steps < RECOVERY.steps && attempt.budget.share < 1; ) {
+    for (let next = 0; this.#steps < RECOVERY.steps && attempt.budget.share < 1;) {
       const end = next + MESSAGES_PER_TIMER;
       for (; next < this.#queue.length && next < end; next++) {
         if (!this.#handle(this.#queue[next] as Task)) return false;

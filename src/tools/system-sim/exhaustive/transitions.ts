@@ -208,7 +208,7 @@ export class Transitions {
   #takeEchoes(from: State | undefined, to: State, trace?: TraceEntry[]): undefined {
     const { nodes, takesEchoes, attempt } = this.#parts;
     let added = 0;
-    for (let needsPass = takesEchoes; needsPass; ) {
+    for (let needsPass = takesEchoes; needsPass;) {
       needsPass = false;
       for (let actor = 0; actor < to.nodes.length; actor++) {
         const node = to.nodes[actor] as Node;

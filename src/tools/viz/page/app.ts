@@ -22,8 +22,7 @@ import type { Going, StoryRun } from '../stories/story-run.js';
 import { button, byId } from './dom.js';
 
 export type Selection =
-  | Exclude<Chosen, { type: 'message' }>
-  | { readonly type: 'message'; readonly flight: Flight };
+  Exclude<Chosen, { type: 'message' }> | { readonly type: 'message'; readonly flight: Flight };
 
 /** On threads, each tab shows one subject: a Raft group, the job, or the store's shards. */
 export type LiveTab = 'raft' | 'job' | 'store';

@@ -188,7 +188,7 @@ export async function shrink(
   fails: (history: History) => Promise<boolean>,
 ): Promise<History> {
   let history = failing;
-  for (let before: History | undefined; before !== history; ) {
+  for (let before: History | undefined; before !== history;) {
     before = history;
     for (const simplify of simplificationsOf(before)) {
       const simpler = simplify(history);

@@ -253,7 +253,7 @@ test('list pages and filters by time across shards, before and after a sweep', a
   });
   const idsOf = async (range: ListRangeOptions, state?: string): Promise<string> => {
     const ids: string[] = [];
-    for (let cursor: string | undefined; ; ) {
+    for (let cursor: string | undefined; ;) {
       const page = await listed(host, { ...range, cursor, limit: 2 }, state);
       ids.push(...page.ids);
       if (page.ids.length < 2) return ids.sort().join('');

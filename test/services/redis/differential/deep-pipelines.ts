@@ -77,7 +77,7 @@ function piecesOf(
   const whole = Buffer.concat(requests);
   const lengthMax = random.pick([2000, 20_000, whole.byteLength]);
   const pieces: Buffer[] = [];
-  for (let at = 0; at < whole.byteLength; ) {
+  for (let at = 0; at < whole.byteLength;) {
     const length = 1 + random.below(lengthMax);
     pieces.push(whole.subarray(at, at + length));
     at += length;

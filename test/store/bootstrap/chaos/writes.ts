@@ -53,7 +53,7 @@ export class Writes {
 
   /** Reads the keys that were acknowledged since the last call. */
   async verifyNew(): Promise<void> {
-    for (const end = this.#keys.length; this.#verified < end; ) {
+    for (const end = this.#keys.length; this.#verified < end;) {
       const keys = this.#keys.slice(this.#verified, Math.min(end, this.#verified + KEYS_PER_READ));
       const server = this.#random.pick(NAMES_WITH_SPARE);
       const read = () => this.#run.ask(server, ['MGET', ...keys]);

@@ -78,7 +78,7 @@ export function librariesIn(
   if (body === undefined) return 'damaged';
   const sources: Uint8Array[] = [];
   let leftBytes = maxBytes;
-  for (const reader = new StringReader(body); !reader.isAtEnd; ) {
+  for (const reader = new StringReader(body); !reader.isAtEnd;) {
     const source = reader.read(LIBRARY, leftBytes) ?? 'bad';
     if (typeof source === 'string') return source;
     // An empty source counts as one byte, so that the number of sources is bounded.

@@ -143,7 +143,7 @@ export class ItemTable {
     const slabs = this.#slabs;
     const slab = slabs.worst(this.#leaves.isWalked);
     if (slab === undefined) return;
-    for (let unit = 0; unit < slab.used; ) {
+    for (let unit = 0; unit < slab.used;) {
       const item = new Item(NOWHERE, 0, slab, unit);
       const { roomUnits } = item;
       const place = this.#placeOf(item.key, addressIn(slab, unit));

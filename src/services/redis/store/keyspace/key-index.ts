@@ -65,7 +65,7 @@ export class KeyIndex {
   /** Returns the next place with the same hash. The index must not have changed since `first`. */
   next(): number {
     const { words } = this.#part;
-    for (let at = this.#at; ; ) {
+    for (let at = this.#at; ;) {
       const held = words[at + 1] as number;
       if (held === EMPTY) return NOWHERE;
       const isFound = words[at] === this.#hash && held !== DELETED;

@@ -7,9 +7,7 @@ import type { PlainReply } from '../encoding.js';
 
 /** An exact reply, the prefix of an error, or a list in any order. */
 export type Expected =
-  | PlainReply
-  | { readonly error: string }
-  | { readonly names: readonly string[] };
+  PlainReply | { readonly error: string } | { readonly names: readonly string[] };
 
 export interface Line {
   readonly words: string;

@@ -262,7 +262,7 @@ function* piecesOf(bytes: Uint8Array, pieceBytes: number, random: Prng): Generat
   }
   // Each chunk costs an event, so large requests use larger chunks.
   const most = Math.max(pieceBytes, Math.ceil(bytes.byteLength / 50));
-  for (let at = 0; at < bytes.byteLength; ) {
+  for (let at = 0; at < bytes.byteLength;) {
     const length = 1 + random.below(most);
     yield bytes.subarray(at, at + length);
     at += length;
