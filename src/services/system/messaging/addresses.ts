@@ -42,12 +42,18 @@ export interface SystemNames {
 
 /** Returns the names of a system that runs on threads. */
 export function threadNames(system: LinkSource, server: string): SystemNames {
+  const families = Object.keys(system.families ?? {});
+  // Each message looks these names up in several maps, and a new string must be hashed again.
+  const partitions = new Map(families.map((it) => [it, partitionsOf(it)]));
   return {
     server,
     actors: new Set(Object.keys(system.actors)),
-    families: new Set(Object.keys(system.families ?? {})),
+    families: new Set(families),
     reliable: reliableNamesOf(system),
-    partitionOf: (family, key) => partitionName(family, hashOf(key) % PARTITIONS),
+    partitionOf(family, key) {
+      const index = hashOf(key) % PARTITIONS;
+      return partitions.get(family)?.[index] ?? partitionName(family, index);
+    },
   };
 }
 
@@ -93,17 +99,23 @@ export function memberAddress(family: string, key: string): Address {
 export function memberOf(address: Address): { family: string; key: string } | undefined {
   const at = address.indexOf('#');
   if (at < 0 || isReplyAddress(address)) return undefined;
-  const key = withoutServer(address.slice(at + 1)).replace(ESCAPE, (_, short, long) => {
+  const key = withoutServer(address.slice(at + 1));
+  return { family: address.slice(0, at), key: key.includes('%') ? unescaped(key) : key };
+}
+
+function unescaped(key: string): string {
+  return key.replace(ESCAPE, (_, short, long) => {
     return String.fromCharCode(Number.parseInt(short ?? long, 16));
   });
-  return { family: address.slice(0, at), key };
 }
 
 /** Whether the address is a `replyAddress` or a `keyAddress`. */
 export function isReplyAddress(address: Address): boolean {
   const at = address.indexOf('#');
   if (at < 0) return false;
-  if (address.lastIndexOf('@', at) >= 0 || address.startsWith(`${APPLICATION}#`)) return true;
+  const server = address.indexOf('@');
+  if (server >= 0 && server < at) return true;
+  if (at === APPLICATION.length && address.startsWith(APPLICATION)) return true;
   return address.includes(KEY_MARK, at);
 }
 
@@ -114,8 +126,8 @@ export function keyAddress(receiver: Address, tag: string, server: string): Addr
 
 /** Returns undefined if the address is not a `keyAddress`. The receiver keeps its server. */
 export function splitKeyAddress(address: Address): { receiver: Address; tag: string } | undefined {
+  if (!address.includes(KEY_MARK)) return undefined;
   const at = address.lastIndexOf(KEY_MARK);
-  if (at < 0) return undefined;
   const tag = withoutServer(address.slice(at + KEY_MARK.length));
   return { receiver: address.slice(0, at) + serverOf(address), tag };
 }
@@ -128,14 +140,19 @@ export function replyAddress({ from, correlation }: Envelope, server: string): A
   return `${from.includes('@') ? from : from + server}#${correlation}`;
 }
 
+/** Most addresses have no server, and V8 searches much faster forward than backward. */
+function serverStart(address: Address): number {
+  return address.includes('@') ? address.lastIndexOf('@') : -1;
+}
+
 /** Returns the suffix of an address, such as `@shop`, or an empty string. */
 export function serverOf(address: Address): string {
-  const at = address.lastIndexOf('@');
+  const at = serverStart(address);
   return at < 0 ? '' : address.slice(at);
 }
 
 export function withoutServer(address: Address): Address {
-  const at = address.lastIndexOf('@');
+  const at = serverStart(address);
   return at < 0 ? address : address.slice(0, at);
 }
 

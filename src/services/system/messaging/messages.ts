@@ -230,8 +230,9 @@ export function withRoute(payload: Uint8Array, { from, to }: Route): Uint8Array 
 /** Returns undefined if the message has no route. */
 export function routeOf(payload: Uint8Array): Route | undefined {
   if (payload[0] !== ROUTED_MARK) return undefined;
-  const [from = '', to = ''] = decoder.decode(payload.subarray(eventEnd(payload), -2)).split('\n');
-  return { from, to };
+  const text = decoder.decode(payload.subarray(eventEnd(payload), -2));
+  const at = text.indexOf('\n');
+  return at < 0 ? { from: text, to: '' } : { from: text.slice(0, at), to: text.slice(at + 1) };
 }
 
 /** Fills `label`, and returns its length. For ASCII, a loop is faster than the encoder. */
