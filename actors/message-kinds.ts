@@ -65,6 +65,8 @@ export const MESSAGE_KINDS = [
   'raftSleep',
   // A server reports to the replicas of its groups that it is short of memory or disk space.
   'rsmShortage',
+  // The servers of a replicated system: their statuses, and their calls to the active one.
+  'systemRelay',
 ] as const;
 
 /**

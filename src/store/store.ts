@@ -38,6 +38,8 @@ export type OpenStoreOptions = Omit<ShardedOptions, 'replicas'> &
     readonly defaultGroups?: number;
     /** The service has its own use for `certs`, so that option does not need `join`. */
     readonly serviceUsesCerts?: boolean;
+    /** Called when this server has found its cluster, before it creates or starts any replica. */
+    readonly onJoined?: () => void;
   };
 
 /** A service's part in the shutdown. The store waits for each step. */
@@ -117,6 +119,7 @@ async function openTopology(
     ...(content.isIndivisible && { shards: 1 }),
   };
   const member = await joinCluster({ ...rest, ...size, content });
+  options.onJoined?.();
   return ShardedTopology.open(content, { ...rest, ...size, member });
 }
 

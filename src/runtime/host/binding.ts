@@ -179,10 +179,14 @@ export interface ActorBinding {
   /**
    * Runs on a thread after the log has opened. The actor boots when the promise resolves, and gets
    * the records in the result. A rejection fails the start. Other tenants may boot meanwhile.
+   * `takeChannel` resolves with the actor's first channel, which `onChannel` then does not get.
    *
    * @internal
    */
-  readonly beforeBoot?: (records: Iterable<Uint8Array>) => Promise<Iterable<Uint8Array>>;
+  readonly beforeBoot?: (
+    records: Iterable<Uint8Array>,
+    takeChannel: () => Promise<MessagePort>,
+  ) => Promise<Iterable<Uint8Array>>;
 }
 
 /**

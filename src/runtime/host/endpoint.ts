@@ -79,6 +79,8 @@ export class Endpoint implements Mailbox, Resident {
    * passed to `send` with a correlation below 2^32. Assign it before sending.
    */
   onMessage: (envelope: Envelope) => void = () => {};
+  /** @internal The endpoint passes on the requests of others, so `onMessage` gets every reply. */
+  isRelay = false;
   readonly #options: EndpointOptions;
   readonly #calls = new PendingRequests<Call>();
   readonly #subscriptions: (() => void)[] = [];
@@ -230,7 +232,7 @@ export class Endpoint implements Mailbox, Resident {
 
   deliver(envelope: Envelope): DropReason | undefined {
     const correlation = this.#numbers.fromWire(envelope.correlation);
-    if (envelope.rpc !== 'reply' || correlation <= CALLS_FROM) {
+    if (envelope.rpc !== 'reply' || correlation <= CALLS_FROM || this.isRelay) {
       this.onMessage(this.#numbers.incoming(envelope));
       return undefined;
     }

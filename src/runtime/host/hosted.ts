@@ -69,6 +69,9 @@ export class Hosted {
   readonly #cleanups: (() => void | Promise<void>)[] = [];
   readonly #channels = new Set<MessagePort>();
   #onChannel: ((port: MessagePort) => void) | undefined;
+  /** See `ActorBinding.beforeBoot`. */
+  readonly #firstChannel = Promise.withResolvers<MessagePort>();
+  #takenChannel: MessagePort | undefined;
   #hasStarted = false;
   /** What a paused endpoint has received and sent, in order. */
   #held: (() => void)[] = [];
@@ -94,7 +97,7 @@ export class Hosted {
     if ('serve' in binding) this.#startEndpoint(binding);
     else {
       const log = this.#openLog(binding);
-      const accepted = binding.beforeBoot?.(log.records());
+      const accepted = binding.beforeBoot?.(log.records(), this.#takeChannel);
       if (accepted !== undefined) onWait?.();
       const records = accepted && (await accepted);
       if (!this.isMuted) this.#startActor(binding, log, records);
@@ -144,6 +147,7 @@ export class Hosted {
 
   channel(port: MessagePort): void {
     this.#channels.add(port);
+    this.#firstChannel.resolve(port);
     port.once('close', () => this.#channels.delete(port));
     if (this.#hasStarted && !this.isMuted) this.#handOver(port);
   }
@@ -225,7 +229,13 @@ export class Hosted {
     else this.#journal.leave(basename(this.#files.path), done);
   }
 
+  readonly #takeChannel = async (): Promise<MessagePort> => {
+    this.#takenChannel = await this.#firstChannel.promise;
+    return this.#takenChannel;
+  };
+
   #handOver(port: MessagePort): void {
+    if (port === this.#takenChannel) return;
     if (this.#onChannel !== undefined) this.#onChannel(port);
     else port.close();
   }

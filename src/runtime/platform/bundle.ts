@@ -24,6 +24,7 @@ export const BUNDLED_ACTORS: readonly string[] = [
   'services/raft/plain-node.js',
   'services/redis/port-thread.js',
   'services/redis/redis-replica.js',
+  'services/system/cluster/table/replica.js',
   'store/replicas/thread/controller-replica.js',
 ];
 

@@ -24,6 +24,7 @@ const LANE_OF_KIND: Readonly<Partial<Record<MessageKind, Lane>>> = {
   raftTimeoutNow: 'control',
   notice: 'control',
   raftSnapshot: 'bulk',
+  systemRelay: 'bulk',
 };
 
 /**

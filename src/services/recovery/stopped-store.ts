@@ -36,6 +36,7 @@ import { checkRecoveryCode, hasCodeRecord } from '../replicated/code-record.js';
 import { wrapGlobals } from '../replicated/entry-globals.js';
 import { loadStateMachine } from '../replicated/load-machine.js';
 import { SeededMachine } from '../replicated/seeded-machine.js';
+import { SystemTable } from '../system/cluster/table/table.js';
 
 /**
  * The data that a stopped server has, and the data that it lacks.
@@ -181,6 +182,7 @@ async function contentFactory(
   }
   if (content === 'kv') return () => new KvMachine();
   if (content === 'durable') return (shard) => new DurableMachine(shard, () => {});
+  if (content === 'system') return () => new SystemTable();
   if (content !== 'redis') throw usage(`${dataDir} holds '${content}', which cannot be recovered`);
   return (shard, shards) => new RedisMachine({ scripts: { engine: scriptEngine, shard, shards } });
 }

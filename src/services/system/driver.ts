@@ -160,10 +160,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
         this.#receiveMessage(input.envelope);
       } else if (input.type === 'completed') this.#posted.shift()?.();
       else if (input.type === 'timer') this.#onTimer(input.timer);
-      else if (input.type === 'persisted') {
-        this.outbox.synced(input.upTo);
-        this.synced(input.upTo);
-      }
+      else if (input.type === 'persisted') this.synced(input.upTo);
       if (--left > 0 && this.#isTurnOver()) break;
     }
     this.write();
@@ -206,8 +203,10 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   /** Call this first in `start`. */
   protected open(log: RowLog): void {
-    const { links } = this.host;
+    const { links, table } = this.host;
     this.log = log;
+    log.isCompacted = table === undefined;
+    table?.onCommit((upTo) => this.post('table', '', () => this.synced(upTo)));
     const rows = [...log.linkRows()];
     this.links = links && new Links(this.#linkDriver(links), rows);
     this.#calls = new Calls(this.#callDriver(), rows);
@@ -217,10 +216,15 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   protected write(): void {
     this.links?.seal();
     this.#calls.seal();
-    this.outbox.written(this.log.write(this.ports.storage));
+    const { table } = this.host;
+    // Only a commit shows that this server has not been replaced, and that the effects are current.
+    if (table && this.outbox.unwritten?.length) this.log.forceWrite();
+    this.outbox.written(this.log.write(table ?? this.ports.storage));
+    table?.flush();
   }
 
   protected synced(upTo: number): void {
+    this.outbox.synced(upTo);
     this.log.synced(this.ports.storage, upTo);
   }
 
@@ -301,6 +305,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   prepare(from: Address, effects: readonly Effect[]): void {
     const { links, outbox, host } = this;
+    if (host.table && effects.length > 0) outbox.holdBack();
     if (effects.length < 2 || !this.spec.persist || outbox.unwritten !== undefined) return;
     const isReliable = (it: Effect): boolean => {
       if (it.type !== 'send') return false;
@@ -412,6 +417,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       spec,
       marks: host.callMarks,
       isRestart: this.context.incarnation > 1,
+      isReplicated: host.table !== undefined,
       setRow: (key, value) => this.#setRow(key, value),
       unixMs: () => host.unixMs(),
       send: (message) => this.ports.router.send(message),

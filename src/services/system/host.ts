@@ -2,7 +2,7 @@
 
 import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
 import type { StepListener } from '../../../actors/define-actor.js';
-import type { Address, Micros } from '../../../actors/ports.js';
+import type { Address, Micros, StoragePort } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
@@ -75,6 +75,17 @@ export interface ActorQueries {
   onRestart(name: Address): void;
 }
 
+/** Takes the place of a persistent driver's log in a cluster; see `cluster/table/table.ts`. */
+export interface TablePort extends StoragePort {
+  /** Ends a write. */
+  flush(): void;
+  /** The listener gets the token of each committed write, between turns. */
+  onCommit(listener: (upTo: number) => void): void;
+}
+
+/** An error with this property says that its step must not run again by itself. */
+export const FATAL_STEP = Symbol('fatal step');
+
 /** In each method, `name` is the name of the actor or the address of the member. */
 export interface MachineHost extends StepperHost {
   /** Counts the exceptions of a named actor. Undefined if the host never gives up on one. */
@@ -84,6 +95,7 @@ export interface MachineHost extends StepperHost {
    * each reliable link.
    */
   readonly links?: LinkHost;
+  readonly table?: TablePort;
   /** See `call-marks.ts`. A user's simulation has none. */
   readonly callMarks?: Float64Array;
   /** The application has set a supervision policy, toward which every exception counts. */
@@ -94,6 +106,8 @@ export interface MachineHost extends StepperHost {
   readonly now?: (() => Micros) | undefined;
   /** Whether the application has called `close`. */
   isClosing(): boolean;
+  /** Whether the server of a cluster is handing over, so that no promise may start. */
+  isHandingOver?(): boolean;
   /** Whether `close` waits for the running promises. Called only while there are some. */
   finishesPromises?(): boolean;
   /** Called once the states that the start has migrated are on disk. */

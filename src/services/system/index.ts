@@ -30,6 +30,7 @@ export {
 export type { SystemMigrate } from './deploys/migration.js';
 export { keyOf, member, peer, sender, senderOf } from './messaging/peers.js';
 export type {
+  ClusterOptions,
   DeadLetter,
   DeadLetterCalls,
   FamilyRef,

@@ -15,7 +15,7 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemFamily } from './define.js';
-import type { MachineHost, PublishedState, RunningInvoke } from './host.js';
+import { FATAL_STEP, type MachineHost, type PublishedState, type RunningInvoke } from './host.js';
 import type { Delivery } from './messaging/delivery.js';
 import { assertEvent, plainEvent, type Rejection } from './messaging/messages.js';
 import { hideSender, withSender } from './messaging/peers.js';
@@ -121,7 +121,7 @@ export class MachineInstance {
   /** Like `snapshot`, but an idle instance gives its stored state, or the one before its crash. */
   get lastSnapshot(): AnyMachineSnapshot | undefined {
     const stage = this.#stage;
-    return stage.name === 'stored' ? stage.state.snapshot : (this.snapshot ?? this.#stoppedIn);
+    return stage.name === 'stored' ? stage.state?.snapshot : (this.snapshot ?? this.#stoppedIn);
   }
 
   get #stepper(): MachineStepper | undefined {
@@ -311,7 +311,7 @@ export class MachineInstance {
       step = host.run(this.name, advanceAndEncode, event);
     } catch (error) {
       this.finishedMs = finishedMs;
-      return { error: error as Error, isUnstorable };
+      return { error: error as Error, isUnstorable, isFinal: FATAL_STEP in Object(error) };
     }
     this.#stepper?.commit();
     if (record !== undefined && this.#store(record) && event !== undefined) this.#publish();
@@ -431,7 +431,8 @@ export class MachineInstance {
     };
     const start = (): void => {
       // The record keeps the invoke for the next start.
-      if (host.isClosing() && (spec.persist || invoke.attempt !== undefined)) {
+      const isLeft = host.isHandingOver?.() && invokesPromise(spec.machine, invoke.src);
+      if ((isLeft || host.isClosing()) && (spec.persist || invoke.attempt !== undefined)) {
         driver.releaseSlot(invoke);
         return;
       }

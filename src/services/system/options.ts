@@ -14,6 +14,9 @@ import type { ActorSystemOptions, ThreadOptions } from '../../runtime/host/syste
 import type { Abortable } from '../../runtime/support/aborted.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
+import type { JoinOptions } from '../../store/bootstrap/join-check.js';
+import type { CapacityOptions, ReplicaGroupOptions } from '../../store/replicas/options.js';
+import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
 import type { StatePath } from '../durable/definition.js';
 import type { SystemHealth } from './application/health.js';
 import type { ActorInspection, ActorTimer } from './application/inspection.js';
@@ -25,6 +28,20 @@ type StorageOption = 'dataDir' | 'fsync';
 type ServerOption = 'server' | 'peers' | 'listen' | 'certs' | 'cluster' | 'onServer';
 
 /**
+ * The options that run a system on several servers. They are those of `startStore`.
+ *
+ * @example
+ * const options: ClusterOptions = { join: ['a', 'b', 'c'] };
+ */
+export interface ClusterOptions
+  extends Omit<JoinOptions, 'certs'>,
+    Pick<ReplicaGroupOptions, 'electionMs' | 'telemetry'>,
+    CapacityOptions {
+  /** The number of copies of the data; default 3. */
+  readonly replicas?: number;
+}
+
+/**
  * The options of `startSystem`.
  *
  * @example
@@ -32,7 +49,8 @@ type ServerOption = 'server' | 'peers' | 'listen' | 'certs' | 'cluster' | 'onSer
  */
 export interface SystemOptions
   extends Pick<ActorSystemOptions, StorageOption | ServerOption | 'network' | 'onEvent' | 'signal'>,
-    Pick<ThreadOptions, 'supervision' | 'limits'> {
+    Pick<ThreadOptions, 'supervision' | 'limits'>,
+    ClusterOptions {
   /** The JavaScript or TypeScript file that exports the system: a URL, or a path. */
   readonly module: URL | string;
   /** The number of threads that the families share. Default: half the cores, and at most 8. */
@@ -305,6 +323,8 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
    * that was acknowledged before the call. `timeoutMs` limits each wait for an actor.
    */
   backup(destination: string | URL, options?: CallOptions): Promise<SystemBackup>;
+  /** Changes the servers of a cluster. Its data is group 1. Throws `USAGE` without `join`. */
+  admin(options?: AdminOptions): Omit<ShardAdmin, 'join' | 'leave' | 'move'>;
   /** Ends an actor or a whole family at once, as a crash would. It stays down until `restart`. */
   kill(name: NameIn<S>, options?: Abortable): Promise<void>;
   /**
@@ -321,7 +341,7 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
 }
 
 /** The members of `RunningSystem` that `testSystem` lacks. */
-export type ThreadsOnly = 'actorSystem' | 'network' | 'servers' | 'remote' | 'backup';
+export type ThreadsOnly = 'actorSystem' | 'network' | 'servers' | 'remote' | 'backup' | 'admin';
 
 type ListSelection =
   | Record<'state', unknown>

@@ -19,8 +19,11 @@ import type { ActorState } from './storage/records.js';
 export type IdleStage =
   /** Before the first step, and after a removal. */
   | { readonly name: 'stopped' }
-  /** Its state has been read from the log. A message or a read starts it ahead of the others. */
-  | { readonly name: 'stored'; readonly state: ActorState }
+  /**
+   * Its record has been read from the log. A message or a read starts it ahead of the others. After
+   * a failover, the record is decoded only then.
+   */
+  | { readonly name: 'stored'; readonly state: ActorState | undefined }
   /** It has crashed, and waits for its restart timer or for a message. */
   | { readonly name: 'backoff'; readonly error: Error }
   /** Its supervisor has given up. Calls reject with the error. */

@@ -12,12 +12,15 @@ import { loadModule } from '../../runtime/loader/load.js';
 import { redirectOutput } from '../../runtime/loader/thread-output.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep, unixMs } from '../../runtime/support/timers.js';
+import { clusterHost } from './cluster/driver-host.js';
+import { type JoinedDriver, joinServer } from './cluster/thread-link.js';
 import type { SystemDefinition } from './define.js';
 import { filledFieldsWarning } from './deploys/added-fields.js';
 import { StateLoader } from './deploys/state-loader.js';
 import { partitionBinding } from './families/partition.js';
 import {
   loadMembers,
+  readMembers,
   type StoredMembers,
   skippedWarning,
   unloadableError,
@@ -54,6 +57,17 @@ interface LoadedSystem {
   isReported?: true;
 }
 
+/** Returns the records of the actor's log, or those of the cluster's table. */
+type StateSource = (
+  ...given: Parameters<NonNullable<ActorBinding['beforeBoot']>>
+) => Promise<Pick<JoinedDriver, 'records' | 'isChecked'>>;
+
+interface BootSteps {
+  hostOf(context: PortContext): PartitionHost;
+  readonly stateOf: StateSource;
+  waitForOthers(): Promise<void>;
+}
+
 const loaded = new Map<string, Promise<LoadedSystem>>();
 
 export async function actor(input: ThreadInput): Promise<ActorBinding> {
@@ -64,15 +78,23 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   if (spec === undefined) {
     throw usage(`the module has no actor '${name}' in this thread; give the actors fixed names`);
   }
-  const isDeploy = Atomics.load(input.deploy.isStored, 0) === 0;
+  // A cluster has checked all states against this version, but may not have migrated all.
+  const isDeploy = input.isReplicated || Atomics.load(input.deploy.isStored, 0) === 0;
   const loader = new StateLoader(spec, { isDeploy, server: input.server, unixMs });
+  let joined: JoinedDriver | undefined;
+  const stateOf: StateSource = async (records, takeChannel) => {
+    if (!input.isReplicated) return { records, isChecked: false };
+    joined = await joinServer(await takeChannel());
+    return joined;
+  };
   const hostOf = (context: PortContext): PartitionHost => {
     warnOfFilledFields(loader, input, context);
     if (!shared.isReported && context.incarnation > 1) {
       context.thread?.report('debug', MODULE_LOADED_EVENT, 'has loaded the module again', {});
     }
     shared.isReported = true;
-    return threadHost(spec, shared, input, context);
+    const host = threadHost(spec, shared, input, context);
+    return joined ? clusterHost(host, spec, { ...joined.link, onStop: context.onStop }) : host;
   };
   // The actors start together, once each has accepted its stored state. Otherwise timeouts would
   // expire while other threads still compile. Also, a refused start could store new states, which
@@ -82,13 +104,15 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
     shared.allLoaded ??= untilZero(input.system, SYSTEM_COUNTERS.loading);
     return shared.allLoaded;
   };
-  if (partition !== undefined) return partitionOnThread(loader, input, hostOf, waitForOthers);
+  if (partition !== undefined)
+    return partitionOnThread(loader, input, { hostOf, stateOf, waitForOthers });
   return {
     ...machineBinding(spec, hostOf),
     storesNothing: !spec.persist,
     logOwner: 'actor',
     segmentSizes: ACTOR_SEGMENT_SIZES,
-    beforeBoot: async (records) => {
+    beforeBoot: async (...given) => {
+      const { records } = await stateOf(...given);
       const rows = liveRows(name, spec.persist ? records : []);
       const state = rows.get(name);
       if (state !== undefined) rows.set(name, loader.loadActor(name, state));
@@ -114,8 +138,7 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
 function partitionOnThread(
   loader: StateLoader,
   { name, partition, skipsIncompatible }: ThreadInput,
-  hostOf: (context: PortContext) => PartitionHost,
-  waitForOthers: () => Promise<void>,
+  { hostOf, stateOf, waitForOthers }: BootSteps,
 ): ActorBinding {
   const { spec } = loader;
   const counters = partition?.family as Int32Array;
@@ -130,8 +153,9 @@ function partitionOnThread(
     ...partitionBinding(spec, warnedHostOf, () => stored.pop() as StoredMembers),
     storesNothing: !spec.persist,
     logOwner: 'partition',
-    beforeBoot: async (records) => {
-      const members = loadMembers(name, loader, records);
+    beforeBoot: async (...given) => {
+      const { records, isChecked } = await stateOf(...given);
+      const members = (isChecked ? readMembers : loadMembers)(name, loader, records);
       const unloadable = members.misfits.length;
       const isFirstToFind = Atomics.add(counters, FAMILY_COUNTERS.unloadable, unloadable) === 0;
       const isFirstStart = Atomics.sub(counters, FAMILY_COUNTERS.loading, 1) > 0;

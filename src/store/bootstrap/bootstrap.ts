@@ -62,6 +62,8 @@ export interface BootstrapOptions extends JoinOptions {
   readonly shards?: number | undefined;
   readonly workload?: Workload;
   readonly sessionTtlMicros: number;
+  /** See `Content`. */
+  readonly isRestoreExclusive?: boolean | undefined;
   /** Aborts the bootstrap, which then rejects with the signal's reason. */
   readonly signal: AbortSignal | undefined;
   /** Receives warnings, and the reason for waiting whenever it changes. */
@@ -360,6 +362,7 @@ class Bootstrap {
   async #step(replies: ReadonlyMap<string, PeerReply>): Promise<FoundCluster | undefined> {
     const problem = whyIncompatible(this.#self, replies, ({ cluster }) => cluster !== null);
     if (problem !== undefined) throw usage(problem);
+    if (this.#given.isRestoreExclusive) this.#assertNoOtherData(replies);
     const offer = restoreToAdopt(this.#self, replies);
     if (offer !== undefined) return this.#adopt(offer.place, offer.restore as PendingRestore);
     const checked = [...replies].map(
@@ -380,6 +383,16 @@ class Bootstrap {
         return this.#write(decision.cluster, decision.founders, true);
       case 'join':
         return await this.#join(decision.cluster, decision.place);
+    }
+  }
+
+  #assertNoOtherData(replies: ReadonlyMap<string, PeerReply>): void {
+    const own = this.#self.restore?.checksum;
+    for (const [place, reply] of replies) {
+      const its = 'failure' in reply ? undefined : reply.restore?.checksum;
+      if (own === undefined || its === undefined || own === its) continue;
+      const remedy = 'keep one directory with data, and give the other servers empty ones';
+      throw usage(`${this.#given.dataDir} has data, and ${place} has other data: ${remedy}`);
     }
   }
 

@@ -72,6 +72,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     signal,
     workload: { ...workload, stateSettings },
     sessionTtlMicros,
+    isRestoreExclusive: options.content?.isRestoreExclusive,
     wishes: sizeOf(options, CLUSTER_SIZE),
     warn: (message, event) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;

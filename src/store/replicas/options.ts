@@ -32,6 +32,8 @@ export interface Content {
   readonly code?: string;
   /** A user's state machine, which cannot be split by key. It is one shard of one group. */
   readonly isIndivisible?: boolean;
+  /** Two servers with different restored data refuse to start, instead of waiting for a fix. */
+  readonly isRestoreExclusive?: boolean;
   /** Names the source of the warnings about memory and disk space; default `store`. */
   readonly warnsAs?: string;
   readonly capacity?: Partial<Pick<CapacityMonitorOptions, 'remedy' | 'compact'>>;

@@ -46,6 +46,8 @@ export const EVENTS = {
   thread_stopped: 'A thread was stopped or killed.',
   thread_failed: 'A thread has crashed.',
   statechart_failed: 'A durable statechart has reported an error to `onError`.',
+  system_activated: "This server has begun to run a replicated system's actors.",
+  system_deactivated: 'This server has stopped them, after a handover or the loss of its lease.',
   notice: 'Any other message, such as a wrong clock or an expiring certificate.',
 } as const;
 

@@ -39,6 +39,7 @@ export const METRICS = {
   peer_clock_offset_seconds: ['gauge', 'peer', "How far the other server's clock is ahead."],
   certificate_expiry_timestamp_seconds: ['gauge', 'port kind file serial', 'Unix time.'],
   remote_clients: ['gauge', '', 'Connected or attached clients, including spare connections.'],
+  system_active: ['gauge', 'version', "1 if this server runs a replicated system's actors."],
   durable_instances: ['gauge', 'machine', 'Stored instances, in the whole cluster.'],
   durable_failed_instances: ['gauge', 'machine', 'Failed instances, in the whole cluster.'],
   durable_retrying_instances: [

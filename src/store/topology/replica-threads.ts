@@ -51,7 +51,7 @@ export class ReplicaThreads {
     }
     const byCores = Math.max(1, Math.floor(availableParallelism() / CORES_PER_THREAD));
     this.count = threads ?? Math.min(byCores, DEFAULT_THREADS_MAX);
-    this.#isShared = content.isIndivisible !== true && isBuiltIn(content.module);
+    this.#isShared = content.code === undefined && isBuiltIn(content.module);
     const hasSockets = member !== undefined && this.#isShared && this.count === 1;
     this.#limits = { ...sharedLimits(), ...(hasSockets && SOCKET_LIMITS) };
     this.forSockets = hasSockets ? { index: 0, limits: this.#limits } : undefined;

@@ -2,12 +2,12 @@
 import { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { copyData } from '../../../actors/copy-data.js';
-import type { SnapshotReader } from '../../services/system/application/snapshot-reader.js';
+import type { ThreadReader } from '../../services/system/application/thread-reader.js';
 import type { Report } from '../../services/system/threads/feed.js';
 
 /** `onError` receives the exceptions of the reader's listeners. Returns a function that closes. */
 export function connect(
-  reader: SnapshotReader,
+  reader: ThreadReader,
   onChannel: (port: MessagePort) => void,
   onError: (error: unknown) => void,
 ): () => void {

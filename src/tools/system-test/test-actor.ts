@@ -10,7 +10,7 @@ import { stream } from '../../runtime/random/prng.js';
 import type { MemoryLog } from '../../runtime/storage/log/memory-log.js';
 import { TokenSequences } from '../../runtime/storage/log/token-sequences.js';
 import { messageOf } from '../../runtime/support/errors.js';
-import type { SnapshotReader } from '../../services/system/application/snapshot-reader.js';
+import type { ThreadReader } from '../../services/system/application/thread-reader.js';
 import type { SystemActor } from '../../services/system/define.js';
 import { StateLoader } from '../../services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../services/system/families/partition.js';
@@ -36,7 +36,7 @@ export interface TestActorParts {
   readonly names: SystemNames;
   readonly drivers: LinkHost['drivers'];
   readonly log: MemoryLog;
-  readonly reader: SnapshotReader;
+  readonly reader: ThreadReader;
   readonly scheduler: Scheduler;
   readonly monitor: Monitor;
   readonly stubs: TestStubs;

@@ -1,5 +1,6 @@
 /** An application's calls on a whole system. `startSystem` and `testSystem` share this code. */
 import type { Address } from '../../../../actors/ports.js';
+import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
 import { checkOptions } from '../../../runtime/support/misspelt.js';
@@ -8,13 +9,12 @@ import { noteExit } from '../calls/call-marks.js';
 import { APPLICATION, memberOf, partitionsOf, type SystemNames } from '../messaging/addresses.js';
 import type { CloseOptions, RunningSystem, ThreadsOnly } from '../options.js';
 import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
-import { deadLetterCalls } from './dead-letter-calls.js';
 import { HealthMonitor, type Traffic } from './health.js';
 import type { Placement } from './placement.js';
 import { References } from './references.js';
 
 /** Without `drainMs`, `close` waits this long, and again if it has waited for a promise. */
-const DEFAULT_DRAIN = { ms: 2_000, timesMax: 5 };
+export const DEFAULT_DRAIN = { ms: 2_000, timesMax: 5 };
 
 /** Runs the named actors and the partitions, and routes their messages. */
 export type SystemHost = Pick<ActorSystem, 'endpoint' | 'kill' | 'restart' | 'drain' | 'close'>;
@@ -34,6 +34,7 @@ export interface HostedSystem {
 }
 
 export interface Application {
+  readonly endpoint: Endpoint;
   readonly references: References;
   readonly calls: Omit<RunningSystem, ThreadsOnly>;
   /** Call this when a named actor or a partition has restarted, and can receive messages. */
@@ -43,7 +44,7 @@ export interface Application {
 export function applicationOf(opened: HostedSystem): Application {
   const { system, names, placements, monitor } = opened;
   const endpoint = system.endpoint(APPLICATION);
-  const references = new References(endpoint, names, placements, opened.isPeer);
+  const references = new References(endpoint, names, placements, opened);
   const command = (method: 'kill' | 'restart'): RunningSystem['kill'] => {
     return async (name, options) => {
       if (method === 'restart' && references.closed !== undefined) throw references.closed;
@@ -64,9 +65,7 @@ export function applicationOf(opened: HostedSystem): Application {
     await closing;
   };
   const calls: Application['calls'] = {
-    actors: Object.fromEntries([...names.actors].map((it) => [it, references.actor(it)])),
-    families: Object.fromEntries([...names.families].map((it) => [it, references.family(it)])),
-    deadLetters: deadLetterCalls(placements, (...given) => references.checked(...given)),
+    ...references.all(),
     health: () => monitor.health(names.families, references.caller.repeats),
     kill: command('kill'),
     restart: command('restart'),
@@ -77,7 +76,7 @@ export function applicationOf(opened: HostedSystem): Application {
     references.caller.repeat(name);
     reportRestart(placements, name);
   };
-  return { references, calls, onRestart };
+  return { endpoint, references, calls, onRestart };
 }
 
 export function healthMonitorOf(
@@ -118,7 +117,7 @@ export function reportExit(
 }
 
 /** A program may pass `close` as a callback, which then gets other arguments. */
-function checkedClose(options: CloseOptions | undefined): CloseOptions {
+export function checkedClose(options: CloseOptions | undefined): CloseOptions {
   if (options?.constructor === Object) {
     checkOptions('close', options, { drainMs: 0, finishPromises: 0 });
   }

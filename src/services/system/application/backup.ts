@@ -27,7 +27,7 @@ import { recordsOf } from '../storage/rows.js';
 import { liveRowsIn } from '../storage/stored-records.js';
 import { expectedUnusedLogs } from '../storage/unused-state.js';
 import { CALL_OPTIONS, timeoutOf } from './references.js';
-import type { SnapshotReader } from './snapshot-reader.js';
+import type { ThreadReader } from './thread-reader.js';
 
 const ATTEMPTS = 8;
 /** The first attempt waits this long for the last capture. Each further one doubles the time. */
@@ -38,10 +38,13 @@ export interface BackupSource {
   /** An absolute path. */
   readonly dataDir: string | undefined;
   /** The persistent actors and partitions. */
-  readonly readers: ReadonlyMap<Address, SnapshotReader>;
+  readonly readers: ReadonlyMap<Address, ThreadReader>;
 }
 
-interface Limits {
+/** Writes a backup to a new or empty directory, and leaves nothing behind if it fails. */
+export type WriteBackup = (path: string, limits: BackupLimits) => Promise<SystemBackup>;
+
+export interface BackupLimits {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
@@ -57,13 +60,16 @@ class Disturbed extends ConclaveError {
 }
 
 export class Backups {
-  readonly #source: BackupSource;
+  readonly #dataDir: string | undefined;
+  readonly #write: WriteBackup;
   readonly #closing = new AbortController();
   /** An actor has one capture at a time, so each backup waits for the one before. */
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(source: BackupSource) {
-    this.#source = source;
+  /** `dataDir` is an absolute path. */
+  constructor(dataDir: string | undefined, write: WriteBackup) {
+    this.#dataDir = dataDir;
+    this.#write = write;
   }
 
   async take(destination: string | URL, options: CallOptions = {}): Promise<SystemBackup> {
@@ -99,7 +105,7 @@ export class Backups {
   }
 
   #pathOf(destination: string | URL): string {
-    const { dataDir } = this.#source;
+    const dataDir = this.#dataDir;
     if (dataDir === undefined) throw usage('backup() needs a system that has a dataDir');
     const given = destination instanceof URL ? localPath(destination.href) : destination;
     if (typeof given !== 'string' || given === '') {
@@ -109,18 +115,21 @@ export class Backups {
     if (!(realPathOf(path) + sep).startsWith(realPathOf(dataDir) + sep)) return path;
     throw usage(`the backup ${path} would be inside the data directory; choose a path outside it`);
   }
+}
 
-  async #write(path: string, limits: Limits): Promise<SystemBackup> {
+/** Backs up the actors of a single server. */
+export function captureBackup(source: BackupSource): WriteBackup {
+  return async (path, limits) => {
     for (let count = 1; ; count++) {
       limits.signal.throwIfAborted();
       assertUnused(path);
       const writer = new BackupWriter(path);
-      const attempt = new Attempt(this.#source, limits);
+      const attempt = new Attempt(source, limits);
       try {
         await writer.begin();
         const moment = await attempt.capture(FIRST_HOLD_MS * 2 ** (count - 1));
         await attempt.copyTo(writer);
-        const version = this.#source.system.clusterVersion;
+        const version = source.system.clusterVersion;
         await writer.finish({ version, createdAt: moment.createdAt }, limits.signal);
         return { path, ...moment, sizeBytes: writer.sizeBytes };
       } catch (error) {
@@ -130,19 +139,19 @@ export class Backups {
         attempt.end();
       }
     }
-  }
+  };
 }
 
 class Attempt {
   readonly #source: BackupSource;
   readonly #dataDir: string;
-  readonly #limits: Limits;
+  readonly #limits: BackupLimits;
   /** The actors that were running at the capture. */
-  readonly #running = new Map<Address, SnapshotReader>();
+  readonly #running = new Map<Address, ThreadReader>();
   /** The records of the other logs, by their folders. */
   readonly #stored = new Map<string, Iterator<LogRecord>>();
 
-  constructor(source: BackupSource, limits: Limits) {
+  constructor(source: BackupSource, limits: BackupLimits) {
     this.#source = source;
     this.#dataDir = source.dataDir as string;
     this.#limits = limits;

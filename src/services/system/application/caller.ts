@@ -11,7 +11,12 @@ import { abortable } from '../../../runtime/support/aborted.js';
 import { eventDigestOf } from '../../../runtime/support/event-digest.js';
 import { setTimeout } from '../../../runtime/support/timers.js';
 import { withoutServer } from '../messaging/addresses.js';
-import { type CallKey, TOKEN_LENGTH, writeCallHeader } from '../messaging/call-header.js';
+import {
+  CALLERS_PER_SLOT,
+  type CallKey,
+  TOKEN_LENGTH,
+  writeCallHeader,
+} from '../messaging/call-header.js';
 import { encodeControl } from '../messaging/frames.js';
 import type { CallOptions } from '../options.js';
 
@@ -47,10 +52,12 @@ export class Caller {
   /** The number of calls that were sent again, by their driver. */
   readonly repeats = new Map<Address, number>();
   readonly #endpoint: Endpoint;
-  readonly #id = randomInt(2 ** 48 - 1);
+  readonly #id: number;
   readonly #links = new Map<Address, CallLink>();
 
-  constructor(endpoint: Endpoint) {
+  /** Only a server of a cluster has a slot. */
+  constructor(endpoint: Endpoint, slot = 0) {
+    this.#id = slot * CALLERS_PER_SLOT + randomInt(CALLERS_PER_SLOT);
     this.#endpoint = endpoint;
   }
 

@@ -7,12 +7,12 @@ import { decodeMessage, labelOf } from '../messaging/messages.js';
 import type { CallOptions, DeadLetter, DeadLetterCalls } from '../options.js';
 import { decodeKept, type Letter } from '../storage/link-rows.js';
 import { reportedError } from './inspection.js';
-import type { Placement } from './placement.js';
+import type { SnapshotReader } from './snapshot-reader.js';
 
 type CheckOptions = (method: string, options?: CallOptions) => Required<CallOptions>;
 
 export function deadLetterCalls(
-  placements: ReadonlyMap<Address, Placement>,
+  placements: ReadonlyMap<Address, { readonly reader: SnapshotReader; readonly persists: boolean }>,
   checked: CheckOptions,
 ): DeadLetterCalls {
   const stores = new Map([...placements].filter(([, { persists }]) => persists));

@@ -52,6 +52,14 @@ export interface SystemHealth<Actor extends string = string, Family extends stri
   readonly isRunning: boolean;
   readonly actors: { readonly [Name in Actor]: ActorHealth };
   readonly families: { readonly [Name in Family]: ActorHealth };
+  /** Only with `join`. */
+  readonly cluster?: {
+    /** The name of this server, and the version of its module. */
+    readonly server: string;
+    readonly version: string;
+    /** The same for the server that runs the actors. Undefined during a failover. */
+    readonly active: { readonly server: string; readonly version: string } | undefined;
+  };
 }
 
 /** One actor of the router. */

@@ -61,6 +61,6 @@ function assertComplete(dataDir: string, used: readonly Address[]): void {
   if (losses.length > 0) throw refusal(`cannot start ${listOf([...owners])}`, lossError(losses));
 }
 
-function refusal(problem: string, cause: Error): ConclaveError {
+export function refusal(problem: string, cause: Error): ConclaveError {
   return new ConclaveError('ACTOR_FAILED', `${problem}: ${cause.message}`, { cause });
 }

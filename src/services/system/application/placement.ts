@@ -19,7 +19,8 @@ import { invokesOf } from '../supported.js';
 import { sharedCounters, sharedNumbers } from '../threads/feed.js';
 import { FAMILY_COUNTERS, type ThreadInput } from '../threads/thread-host.js';
 import { PromiseSlots } from './promise-slots.js';
-import { REAL_CLOCK, type ReaderHost, SnapshotReader } from './snapshot-reader.js';
+import { REAL_CLOCK } from './snapshot-reader.js';
+import { type ReaderHost, ThreadReader } from './thread-reader.js';
 
 const DEFAULT_THREADS_MAX = 8;
 /** The router has 4,096 names. The others are for the application and for other servers. */
@@ -27,7 +28,7 @@ const PLACEMENTS_MAX = 4000;
 
 /** One actor of the router: a named actor, or a partition of a family. */
 export interface Placement {
-  readonly reader: SnapshotReader;
+  readonly reader: ThreadReader;
   /** Shares its count with the thread, and with the system's own supervisor. */
   readonly supervisor: Supervisor;
   readonly persists: boolean;
@@ -77,7 +78,7 @@ export function place(
     const directory = spec.persist ? actorPath(resolve(dataDir as string), placed) : undefined;
     const readStored = () => (directory === undefined ? new Map() : liveRowsIn(directory, name));
     const host = readerHostOf?.(placed) ?? { ...REAL_CLOCK, readStored };
-    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary, slots }, host);
+    const reader = new ThreadReader(spec.machine, { onSnapshot, onEmit, onSummary, slots }, host);
     const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
     const sharesThread = shareThreads || partition !== undefined;
     placements.set(placed, {

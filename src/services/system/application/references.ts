@@ -39,10 +39,12 @@ import type {
   MemberListOptions,
   MemberRef,
   RemoteRef,
+  RunningSystem,
 } from '../options.js';
 import { Caller, callKeyOf, type NumberedCall } from './caller.js';
+import { deadLetterCalls } from './dead-letter-calls.js';
 import type { ActorInspection } from './inspection.js';
-import type { Placement } from './placement.js';
+import type { SnapshotReader } from './snapshot-reader.js';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
@@ -50,21 +52,39 @@ const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0, idempotencyKey: 0
 const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, status: 0, limit: 0, cursor: 0 };
 const KINDS = { send: 'awaited', ask: 'event', remove: 'remove' } as const;
 
+/** A named actor or a partition, on this server or on the active one of a cluster. */
+export interface CalledDriver {
+  readonly reader: SnapshotReader;
+  readonly persists: boolean;
+  readonly supervisor?: { readonly hasGivenUp: boolean };
+}
+
+export interface ReferenceOptions {
+  /** Whether the system has the address of this other server. */
+  readonly isPeer?: (server: string) => boolean;
+  /** The slot of a cluster's server. */
+  readonly slot?: number;
+  /** Throws while a cluster is short of memory or disk space. */
+  readonly assertCapacity?: () => void;
+}
+
 export class References {
   /** Set when `close` is called. New calls then reject with it. */
   closed: ConclaveError | undefined;
   readonly caller: Caller;
   readonly #endpoint: Endpoint;
   readonly #names: SystemNames;
-  readonly #placements: ReadonlyMap<Address, Placement>;
+  readonly #placements: ReadonlyMap<Address, CalledDriver>;
+  readonly #assertCapacity: ReferenceOptions['assertCapacity'];
 
   constructor(
     endpoint: Endpoint,
     names: SystemNames,
-    placements: ReadonlyMap<Address, Placement>,
-    isPeer: (server: string) => boolean = () => false,
+    placements: ReadonlyMap<Address, CalledDriver>,
+    { isPeer = () => false, slot, assertCapacity }: ReferenceOptions,
   ) {
-    this.caller = new Caller(endpoint);
+    this.caller = new Caller(endpoint, slot);
+    this.#assertCapacity = assertCapacity;
     this.#endpoint = endpoint;
     this.#names = names;
     this.#placements = placements;
@@ -84,6 +104,16 @@ export class References {
     };
   }
 
+  /** The references and the dead letters of a `RunningSystem`. */
+  all(): Pick<RunningSystem, 'actors' | 'families' | 'deadLetters'> {
+    const { actors, families } = this.#names;
+    return {
+      actors: Object.fromEntries([...actors].map((it) => [it, this.actor(it)])),
+      families: Object.fromEntries([...families].map((it) => [it, this.family(it)])),
+      deadLetters: deadLetterCalls(this.#placements, (...given) => this.checked(...given)),
+    };
+  }
+
   remote(name: Address): RemoteRef {
     return {
       name,
@@ -96,7 +126,7 @@ export class References {
 
   /** `placed` is the router's name of the actor, or of the member's partition. */
   actor(name: Address, placed = name): MachineRef {
-    const { reader } = this.#placements.get(placed) as Placement;
+    const { reader } = this.#placements.get(placed) as CalledDriver;
     const read = (test: (it?: AnyMachineSnapshot) => boolean, options: Required<CallOptions>) => {
       return reader.waitFor(name, test, options) as Promise<AnyMachineSnapshot>;
     };
@@ -121,8 +151,8 @@ export class References {
   }
 
   family(name: string): FamilyRef {
-    const partitions = partitionsOf(name).map((it) => this.#placements.get(it) as Placement);
-    const { machine } = (partitions[0] as Placement).reader;
+    const partitions = partitionsOf(name).map((it) => this.#placements.get(it) as CalledDriver);
+    const { machine } = (partitions[0] as CalledDriver).reader;
     const list = async (options: MemberListOptions = {}) => {
       checkCallOptions('list', options, LIST_OPTIONS);
       const checked = this.#limitsOf('list', options);
@@ -173,7 +203,7 @@ export class References {
   }
 
   async #retry(name: Address, placed: Address, options?: CallOptions): Promise<AnyMachineSnapshot> {
-    const { reader } = this.#placements.get(placed) as Placement;
+    const { reader } = this.#placements.get(placed) as CalledDriver;
     const result = await reader.inspect('retry', name, this.checked('retry', options));
     if (result === undefined) throw new ConclaveError('NOT_FOUND', `'${name}' does not exist`);
     const { snapshot, error: cause } = result;
@@ -204,6 +234,11 @@ export class References {
     const call: NumberedCall = { driver, to, payload, key, timeoutMs, signal };
     const suffix = serverOf(to) === this.#names.server ? this.#names.server : '';
     let envelope: Envelope;
+    try {
+      if (method !== 'remove' && this.closed === undefined) this.#assertCapacity?.();
+    } catch (error) {
+      throw withReason(error as Error, 'full');
+    }
     try {
       this.#assertReachable(driver);
       envelope = await (isNumbered

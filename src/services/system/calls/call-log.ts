@@ -5,7 +5,7 @@
  */
 import { decodeCopying, encode } from '../../../../actors/codec/positional.js';
 import type { Address, Outgoing } from '../../../../actors/ports.js';
-import type { CallNumbers } from '../messaging/call-header.js';
+import { type CallerKey, type CallNumbers, callerKeyOf } from '../messaging/call-header.js';
 import { STORED_MESSAGE_BYTES_MAX } from '../messaging/messages.js';
 import { ROW, rowKey, rowsOf } from '../storage/link-rows.js';
 import type { Row, RowKey } from '../storage/rows.js';
@@ -26,7 +26,7 @@ interface CallerState {
   isInOrder: boolean;
 }
 
-type StoredCaller = [name: Address, id: number, floor: number, taken: number[]];
+type StoredCaller = [key: CallerKey, id: number, floor: number, taken: number[]];
 /** A refusal is no reply for the router, so it has no correlation. */
 type StoredReply = [to: Address, correlation: number | null, payload: Uint8Array];
 
@@ -36,21 +36,27 @@ type StoredRow = [version: number, callers: StoredCaller[], replies: StoredReply
 export class CallLog {
   /** The replies that the last incarnation may not have sent. */
   readonly loadedReplies: Outgoing[] = [];
-  /** By the router's name of the caller. */
-  readonly #callers = new Map<Address, CallerState>();
+  readonly #isReplicated: boolean;
+  readonly #callers = new Map<CallerKey, CallerState>();
   /** The replies that wait for the disk, and are in no row yet. */
   #unstored: Outgoing[] = [];
   /** How many replies have waited so far, and how many of those have left. */
   #waitedCount = 0;
   #sentCount = 0;
-  /** The rows, oldest first. One is needless once `end` replies have left. */
+  /**
+   * In a cluster, a reply may still be lost with this server after it has left the driver. It
+   * counts as delivered once a later write is committed.
+   */
+  #deliveredCount = 0;
+  /** The rows, oldest first. One is needless once `end` replies are delivered. */
   readonly #rows: { readonly key: RowKey; readonly end: number }[] = [];
   #version = 0;
   #hasChanged = false;
 
-  constructor(rows: readonly Row[]) {
+  constructor(rows: readonly Row[], { isReplicated }: { readonly isReplicated: boolean }) {
+    this.#isReplicated = isReplicated;
     const stored = rowsOf(ROW.calls, rows).map(({ number, value }) => {
-      this.#rows.push({ key: rowKey(ROW.calls, '', number), end: 0 });
+      this.#rows.push({ key: rowKey(ROW.calls, '', number), end: Number(isReplicated) });
       return decodeCopying(value) as StoredRow;
     });
     stored.sort(([a], [b]) => a - b);
@@ -69,11 +75,13 @@ export class CallLog {
    * Notes that a call has arrived. `early` means that a restart may have lost older calls, which
    * must come first.
    */
-  take(from: Address, { caller: id, number, floor }: CallNumbers): 'new' | 'repeated' | 'early' {
-    let caller = this.#callers.get(from);
+  take(from: Address, numbers: CallNumbers): 'new' | 'repeated' | 'early' {
+    const { caller: id, number, floor } = numbers;
+    const key = callerKeyOf(from, numbers);
+    let caller = this.#callers.get(key);
     if (caller?.id !== id) {
       caller = { id, floor, taken: [], isInOrder: false };
-      this.#callers.set(from, caller);
+      this.#callers.set(key, caller);
     }
     caller.isInOrder ||= number === floor;
     if (!caller.isInOrder) return 'early';
@@ -89,9 +97,9 @@ export class CallLog {
     return this.#callers.get(from)?.isInOrder === true;
   }
 
-  hasEnded(from: Address, { caller: id, number }: CallNumbers): boolean {
-    const caller = this.#callers.get(from);
-    return caller?.id !== id || number < caller.floor;
+  hasEnded(from: Address, numbers: CallNumbers): boolean {
+    const caller = this.#callers.get(callerKeyOf(from, numbers));
+    return caller?.id !== numbers.caller || numbers.number < caller.floor;
   }
 
   /** Call `replySent` for each of these, in the same order. */
@@ -106,10 +114,15 @@ export class CallLog {
     if (++this.#sentCount === this.#waitedCount) this.#unstored.length = 0;
   }
 
-  /** Adds the changes to a write. The new row replaces one whose replies have left. */
-  store(setRow: (key: RowKey, value: Uint8Array | undefined) => void): void {
-    if (!this.#hasChanged) return;
-    const needed = this.#rows.findIndex(({ end }) => end > this.#sentCount);
+  /**
+   * Adds the changes to a write. The new row replaces one whose replies are delivered. In a
+   * cluster, call the returned function once the write is committed.
+   */
+  store(setRow: (key: RowKey, value: Uint8Array | undefined) => void): (() => void) | undefined {
+    if (!this.#hasChanged) return undefined;
+    const sentCount = this.#sentCount;
+    const delivered = this.#isReplicated ? this.#deliveredCount : sentCount;
+    const needed = this.#rows.findIndex(({ end }) => end > delivered);
     const needless = this.#rows.splice(0, needed < 0 ? this.#rows.length : needed);
     const version = ++this.#version;
     const key = needless.pop()?.key ?? rowKey(ROW.calls, '', version);
@@ -123,6 +136,9 @@ export class CallLog {
       return [name, id, floor, taken];
     });
     setRow(key, encode([version, callers, replies] satisfies StoredRow));
+    return () => {
+      this.#deliveredCount = sentCount;
+    };
   }
 }
 

@@ -12,9 +12,11 @@ import { describeFailure } from '../../../runtime/host/failure.js';
 import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
 import { keyAddress, outgoing, type SystemNames } from '../messaging/addresses.js';
 import {
+  type CallerKey,
   type CallHeader,
   type CallKey,
   type CallNumbers,
+  callerKeyOf,
   readCallHeader,
 } from '../messaging/call-header.js';
 import type { Delivery } from '../messaging/delivery.js';
@@ -48,6 +50,8 @@ export interface CallDriver {
   readonly marks: Float64Array | undefined;
   /** Whether this incarnation follows another one in the same process. */
   readonly isRestart: boolean;
+  /** The driver's rows are on Raft, and its callers may be on any server of that cluster. */
+  readonly isReplicated: boolean;
   setRow(key: RowKey, value: Uint8Array | undefined): void;
   unixMs(): number;
   /** Sends at once, without waiting for the disk. */
@@ -76,7 +80,7 @@ export class Calls {
   readonly #keys: IdempotencyKeys;
   readonly #fatalCalls: ReadonlySet<number>;
   /** The floor at which each caller was last asked to repeat its calls. */
-  readonly #askedAt = new Map<Address, number>();
+  readonly #askedAt = new Map<CallerKey, number>();
   /** By the tag of their key address. A waiter gets its reply even if the key has expired. */
   readonly #waiters = new Map<string, Waiter[]>();
   #sweepAtSize = 1024;
@@ -87,11 +91,11 @@ export class Calls {
   constructor(driver: CallDriver, rows: readonly Row[]) {
     const { spec, marks } = driver;
     this.#driver = driver;
-    this.#log = spec.persist && marks ? new CallLog(rows) : undefined;
+    this.#log = spec.persist && marks ? new CallLog(rows, driver) : undefined;
     this.#keys = new IdempotencyKeys(driver, rows, spec.idempotencyKeyTtlMs);
     this.#fatalCalls = marks === undefined ? new Set() : fatalCallsIn(marks);
     for (const reply of this.#log?.loadedReplies ?? []) {
-      if (driver.isRestart || reply.to.includes('@')) driver.send(reply);
+      if (driver.isRestart || driver.isReplicated || reply.to.includes('@')) driver.send(reply);
     }
   }
 
@@ -104,7 +108,7 @@ export class Calls {
       this.#repeatReplies(from);
     const call = { envelope, delivery };
     const used = header?.key && this.#keys.find(header.key.token);
-    if (arrival === 'early') this.#askToRepeat(from, header?.floor);
+    if (arrival === 'early') this.#askToRepeat(from, header);
     else if (header && used) this.#repeatResult(call, header, used);
     else if (arrival === 'repeated') return;
     else if (this.#fatalCalls.has(correlation)) {
@@ -138,7 +142,8 @@ export class Calls {
 
   /** Sends a reply or a refusal once its step is stored. The step's write includes it. */
   reply(message: Outgoing): void {
-    const { outbox, send } = this.#driver;
+    const { outbox, send, isReplicated } = this.#driver;
+    if (isReplicated) outbox.holdBack();
     if (outbox.isEmpty) {
       send(message);
       return;
@@ -152,9 +157,11 @@ export class Calls {
 
   /** Call this last before a write. */
   seal(): void {
-    if (this.#driver.outbox.unwritten === undefined) return;
+    const { outbox, setRow, isReplicated } = this.#driver;
+    if (outbox.unwritten === undefined) return;
     this.#keys.expireSome();
-    this.#log?.store(this.#driver.setRow);
+    const onStored = this.#log?.store(setRow);
+    if (onStored && isReplicated) outbox.whenStored(onStored);
   }
 
   #run({ envelope, delivery }: Call): Rejection | undefined {
@@ -228,9 +235,12 @@ export class Calls {
   }
 
   /** All early calls of one moment have the same floor, so the caller gets one request. */
-  #askToRepeat(from: Address, floor: number | undefined): void {
-    if (floor !== undefined && this.#askedAt.get(from) === floor) return;
-    if (floor !== undefined) this.#askedAt.set(from, floor);
+  #askToRepeat(from: Address, early: CallNumbers | undefined): void {
+    if (early !== undefined) {
+      const caller = callerKeyOf(from, early);
+      if (this.#askedAt.get(caller) === early.floor) return;
+      this.#askedAt.set(caller, early.floor);
+    }
     this.#driver.send({ to: from, kind: 'custom', payload: RESEND });
   }
 

@@ -54,6 +54,8 @@ export const EXPIRY = 'expiry';
 /** A member that is still `stored` may have failed before the partition's restart. */
 const RETRIED_STAGES = ['failed', 'backoff', 'stored'];
 
+const UNDECODED = { name: 'stored', state: undefined } as const;
+
 /** The actor loop sees a machine without states, which has this tag. */
 export const FAMILY_TAG = 'conclave.family';
 
@@ -69,6 +71,7 @@ export function partitionBinding(
 class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   declare readonly spec: SystemFamily;
   readonly #load: (records: Iterable<Uint8Array>) => StoredMembers;
+  #loadMember!: StoredMembers['load'];
   readonly #members = new Map<Address, MachineInstance>();
   /** Undefined until the first list with a filter, so that other families do not pay for it. */
   #order: MemberOrder<MachineInstance> | undefined;
@@ -97,10 +100,16 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   start(records: Iterable<Uint8Array>): void {
-    const { log, states } = this.#load(records);
+    const { log, states, load } = this.#load(records);
+    this.#loadMember = load;
     this.open(log);
     for (const [name, record] of log.records()) {
-      this.#restore(name, record, states.get(name) as LoadedState | Misfit);
+      const member = new MachineInstance(name, this, record);
+      this.#members.set(name, member);
+      this.#stored.add(member);
+      const loaded = states.get(name);
+      if (loaded === undefined) member.stop(UNDECODED);
+      else this.#restore(member, loaded);
     }
     if (this.host.onDeployed) this.outbox.whenStored(this.host.onDeployed);
     this.host.open(this.#members.size, this, this.#members.keys());
@@ -274,16 +283,20 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     });
   }
 
-  #restore(name: Address, record: Uint8Array, loaded: LoadedState | Misfit): void {
-    const member = new MachineInstance(name, this, record);
-    this.#members.set(name, member);
+  /** Decodes a member whose record the start has only read. */
+  #decode(member: MachineInstance): void {
+    if (member.stage !== UNDECODED) return;
+    this.#restore(member, this.#loadMember(member.name, member.record as Uint8Array));
+  }
+
+  #restore(member: MachineInstance, loaded: LoadedState | Misfit): void {
     if ('problem' in loaded) {
       member.stop({ name: 'incompatible', misfit: loaded });
+      this.#stored.delete(member);
       return;
     }
     member.stop({ name: 'stored', state: loaded.state });
     this.#counts.update(member);
-    this.#stored.add(member);
     if (loaded.record === undefined) return;
     member.record = loaded.record;
     this.outbox.holdBack();
@@ -307,6 +320,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   #answerLists(): void {
     if (this.#lists.length === 0 || (this.#stored.size > 0 && !this.host.isClosing())) return;
+    for (const member of this.#stored) this.#decode(member);
     for (const answer of this.#lists.splice(0)) answer();
   }
 
@@ -372,7 +386,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   /** Starts a member that is stored, or has crashed. */
   #start(member: MachineInstance, start = { isRetry: false }): void {
+    this.#decode(member);
     const { record, stage } = member;
+    if (stage.name === 'incompatible') return;
     const stored =
       stage.name === 'stored' ? stage.state : record && decodeRecord(record, this.spec.machine);
     // A start publishes the snapshot, so a reader would see an expired member once more.

@@ -10,25 +10,36 @@ import { memberHeaderBytes } from '../storage/rows.js';
 export interface StoredMembers {
   readonly log: RowLog;
   readonly states: ReadonlyMap<Address, LoadedState | Misfit>;
+  /** Loads a member that `states` lacks. */
+  load(member: Address, record: Uint8Array): LoadedState | Misfit;
   /** The members that do not fit. */
   readonly misfits: readonly Address[];
 }
 
-/** Throws `DATA_VERSION` if a later release has written a record. */
-export function loadMembers(
+/** Reads the records, and decodes none of them. */
+export function readMembers(
   family: string,
   loader: StateLoader,
   records: Iterable<Uint8Array>,
 ): StoredMembers {
   const log = new RowLog(family, 'family', loader.spec.persist ? records : []);
+  const load: StoredMembers['load'] = (member, record) => {
+    return loader.load(member, record, memberHeaderBytes(member));
+  };
+  return { log, states: new Map(), load, misfits: [] };
+}
+
+/** Throws `DATA_VERSION` if a later release has written a record. */
+export function loadMembers(...given: Parameters<typeof readMembers>): StoredMembers {
+  const { log, load } = readMembers(...given);
   const states = new Map<Address, LoadedState | Misfit>();
   const misfits: Address[] = [];
   for (const [member, record] of log.records()) {
-    const loaded = loader.load(member, record, memberHeaderBytes(member));
+    const loaded = load(member, record);
     states.set(member, loaded);
     if ('problem' in loaded) misfits.push(member);
   }
-  return { log, states, misfits };
+  return { log, states, load, misfits };
 }
 
 /** `count` is the number of members that do not fit, in all partitions. */

@@ -6,6 +6,7 @@
  *
  * The first four are little-endian doubles, and the token is ASCII.
  */
+import type { Address } from '../../../../actors/ports.js';
 import { headerAt } from './messages.js';
 
 const KEY_AT = 24;
@@ -24,6 +25,16 @@ export interface CallNumbers {
   readonly number: number;
   /** The number of the oldest call that has not ended. */
   readonly floor: number;
+}
+
+/** In a cluster, the numbers of a server's callers are in a range of this size, by its slot. */
+export const CALLERS_PER_SLOT = 2 ** 44;
+
+export type CallerKey = Address | number;
+
+/** The calls of all servers of a cluster come from one address, so their slots tell them apart. */
+export function callerKeyOf(from: Address, { caller }: CallNumbers): CallerKey {
+  return Math.floor(caller / CALLERS_PER_SLOT) || from;
 }
 
 export interface CallKey {

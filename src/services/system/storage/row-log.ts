@@ -11,6 +11,7 @@ import {
   HAS_EARLIER,
   HAS_LATER,
   isLinkKey,
+  LINK_KEY,
   NO_VALUE,
   type Row,
   type RowKey,
@@ -51,6 +52,8 @@ interface Compaction {
 }
 
 export class RowLog {
+  /** False if the storage keeps only the live rows anyway. */
+  isCompacted = true;
   readonly #owner: string;
   readonly #kind: OwnerKind;
   readonly #live = new Map<RowKey, Entry>();
@@ -96,6 +99,7 @@ export class RowLog {
 
   /** Whether `compact` has work. */
   get needsCompaction(): boolean {
+    if (!this.isCompacted) return false;
     if (this.#compaction !== undefined) return this.#compaction.end === undefined;
     return this.#logBytes > 2 * this.#liveBytes + SLACK_BYTES[this.#kind]();
   }
@@ -103,6 +107,11 @@ export class RowLog {
   /** Undefined deletes the row. */
   set(key: RowKey, value: Uint8Array | undefined): void {
     this.#changes.set(key, value ?? NO_VALUE);
+  }
+
+  /** Makes this turn write a record, even if it changes no row. */
+  forceWrite(): void {
+    if (this.#changes.size === 0) this.set(LINK_KEY, undefined);
   }
 
   /** Appends the changes of this turn, and returns the token of the last record. */

@@ -69,6 +69,17 @@ export function decodeRow(owner: string, bytes: Uint8Array): Row {
   return [key, new Uint8Array(bytes.subarray(end))];
 }
 
+/** The length of the start of a record that is the same for all records of its row. */
+export function keyBytesOf(record: Uint8Array): number {
+  if (ACTOR_ROWS.includes(record[0] as number)) return 0;
+  return KEY_AT + (((record[1] as number) << 8) | (record[2] as number));
+}
+
+/** Returns the first byte of a record as it would be in a write of its own. */
+export function withoutPlace(firstByte: number): number {
+  return firstByte & TYPE_MASK;
+}
+
 export function foreignLog(owner: string): ConclaveError {
   const reason = 'a later release or another kind of actor has written it';
   const message = `cannot load the stored state of '${owner}': ${reason}. It is kept`;

@@ -12,7 +12,7 @@ import { LOG_IDS } from '../../../runtime/storage/disk/log-identity-file.js';
 import { ownerOf } from '../messaging/addresses.js';
 import { hasMessages, isRowOfLinks } from './link-rows.js';
 import { isActorRecord } from './records.js';
-import { decodeRow, isLinkKey } from './rows.js';
+import { decodeRow, isLinkKey, type RowKey } from './rows.js';
 import { liveRowsIn } from './stored-records.js';
 
 /**
@@ -28,9 +28,14 @@ export function unclaimedLogs(dataDir: string, used: readonly Address[]): Map<st
   return new Map(logs.filter(([, owner]) => owners.has(owner)));
 }
 
+/** Whether the user would notice the loss of these rows. */
+export function hasState(rows: ReadonlyMap<RowKey, unknown>): boolean {
+  return rows.keys().some((it) => !isLinkKey(it) || hasMessages(it));
+}
+
 function mayHaveState(directory: string, owner: string): boolean {
   try {
-    return [...liveRowsIn(directory, owner).keys()].some((it) => !isLinkKey(it) || hasMessages(it));
+    return hasState(liveRowsIn(directory, owner));
   } catch {
     return true;
   }
@@ -94,6 +99,6 @@ function isRetired(directories: readonly string[]): boolean {
   }
 }
 
-function nameOf(folder: string): Address {
+export function nameOf(folder: string): Address {
   return decodeURIComponent(folder.replace(/%$/, ''));
 }

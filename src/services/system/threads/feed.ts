@@ -19,6 +19,15 @@ export interface FeedCounters {
 }
 
 /** `name` is the name of the actor, or the address of a member. */
+export type Question =
+  | { readonly type: 'watch'; readonly name: Address }
+  | { readonly type: 'read' | 'retry'; readonly name: Address }
+  | { readonly type: 'inspect'; readonly name: Address }
+  | { readonly type: 'list'; readonly filter: MemberFilter | undefined }
+  | { readonly type: 'count' | 'letters' }
+  | { readonly type: 'repair'; readonly action: 'retry' | 'discard'; readonly number: number }
+  | { readonly type: 'backup'; readonly step: BackupStep };
+
 export type FeedRequest =
   /** The first request on each channel. Until it arrives, the thread reports every change. */
   | {
@@ -27,20 +36,11 @@ export type FeedRequest =
       readonly isSampled: boolean;
     }
   | { readonly type: 'watch' | 'unwatch'; readonly name: Address }
-  | { readonly type: 'read' | 'inspect' | 'retry'; readonly id: number; readonly name: Address }
-  | { readonly type: 'list'; readonly id: number; readonly filter: MemberFilter | undefined }
-  | { readonly type: 'count' | 'letters'; readonly id: number }
-  | {
-      readonly type: 'repair';
-      readonly id: number;
-      readonly action: 'retry' | 'discard';
-      readonly number: number;
-    }
+  | (Exclude<Question, { type: 'watch' }> & { readonly id: number })
   /** See `promise-slots.ts`. */
   | { readonly type: 'grant'; readonly ticket: number }
   /** Another named actor or partition has restarted. */
-  | { readonly type: 'restarted'; readonly name: Address }
-  | { readonly type: 'backup'; readonly id: number; readonly step: BackupStep };
+  | { readonly type: 'restarted'; readonly name: Address };
 
 /** A record, the reason why there is none, or undefined for a key without a member. */
 export type ReportedState =
@@ -73,19 +73,17 @@ export type Report =
       readonly name: Address;
       readonly state: ReportedState;
     }
-  | { readonly type: 'read'; readonly id: number; readonly state: ReportedState }
+  | (Answer & { readonly id: number });
+
+export type Answer =
+  | { readonly type: 'read'; readonly state: ReportedState }
   /** `run` is undefined for a key without a member. */
-  | {
-      readonly type: 'inspect';
-      readonly id: number;
-      readonly state: ReportedState;
-      readonly run: RunState | undefined;
-    }
-  | { readonly type: 'backup'; readonly id: number; readonly batch: RecordBatch | undefined }
-  | { readonly type: 'letters'; readonly id: number; readonly letters: readonly StoredLetter[] }
-  | { readonly type: 'repair'; readonly id: number; readonly error: Failure | undefined }
-  | { readonly type: 'count'; readonly id: number; readonly counts: MemberCounts }
-  | { readonly type: 'list'; readonly id: number; readonly members: readonly MemberStatus[] };
+  | { readonly type: 'inspect'; readonly state: ReportedState; readonly run: RunState | undefined }
+  | { readonly type: 'backup'; readonly batch: RecordBatch | undefined }
+  | { readonly type: 'letters'; readonly letters: readonly StoredLetter[] }
+  | { readonly type: 'repair'; readonly error: Failure | undefined }
+  | { readonly type: 'count'; readonly counts: MemberCounts }
+  | { readonly type: 'list'; readonly members: readonly MemberStatus[] };
 
 /** With this many reports on their way, the actor waits for the application. None is dropped. */
 export const BACKLOG_MAX = 4096;

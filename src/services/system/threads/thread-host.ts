@@ -54,6 +54,8 @@ export interface ThreadInput {
   /** See `ThreadOptions.crashLog`. */
   readonly crashLog: SharedArrayBuffer;
   readonly skipsIncompatible: boolean;
+  /** The system has `join`; see `cluster/thread-link.ts`. */
+  readonly isReplicated: boolean;
   readonly deploy: {
     /** 1 once the migrated states are on disk. Until then, a restart migrates again. */
     readonly isStored: Int32Array;
@@ -67,7 +69,7 @@ export interface ThreadInput {
 /** The part of the input that remains once the module has loaded. */
 export type HostInput = Omit<
   ThreadInput,
-  'module' | 'compiled' | 'redirectsOutput' | 'server' | 'skipsIncompatible'
+  'module' | 'compiled' | 'redirectsOutput' | 'server' | 'skipsIncompatible' | 'isReplicated'
 >;
 
 export const SYSTEM_COUNTERS = {

@@ -1,0 +1,197 @@
+/**
+ * One end of a session between two servers. It delivers each message once and in order, although a
+ * broken connection loses frames. The messages of one turn of the event loop are a batch, which is
+ * cut into numbered frames:
+ *
+ *     direction | session | flags | number of this frame | number of frames received | bytes
+ *
+ * A frame without bytes has the number of the next one. Each tick sends such a frame, so the other
+ * end notices a loss, and asks for the missing frames. Nothing is resent merely for being slow.
+ */
+import { ByteReader, ByteWriter, concatenate } from '../../../../../actors/codec/bytes.js';
+import { limit } from '../../../../../machines/limits.js';
+import type { EventLoop } from '../../../../runtime/support/event-loop.js';
+import { decodeBatch, encodeBatch, type FromActive, type ToActive } from './messages.js';
+
+/** The first byte of all traffic between the servers of a system. */
+export const TRAFFIC = { status: 0, toActive: 1, fromActive: 2 } as const;
+
+const FRAME_BYTES_MAX = limit('session.frameBytes', 512 * 1024, [16, 256]);
+/** While this much has no acknowledgment, further frames wait. */
+const WINDOW_BYTES_MAX = limit('session.windowBytes', 4 * 1024 * 1024, [1, 1024]);
+const ENDS_BATCH = 1;
+const WANTS_ACK = 2;
+const WANTS_RESEND = 4;
+/** The receiver has no session with this number. */
+const IS_UNKNOWN = 8;
+
+export interface Frame {
+  readonly session: number;
+  readonly flags: number;
+  readonly number: number;
+  readonly received: number;
+  readonly bytes: Uint8Array;
+}
+
+export function decodeFrame(payload: Uint8Array): Frame {
+  const reader = new ByteReader(payload.subarray(1));
+  const session = reader.number();
+  const flags = reader.u8();
+  return {
+    session,
+    flags,
+    number: reader.number(),
+    received: reader.number(),
+    bytes: reader.rest(),
+  };
+}
+
+function frameHead(direction: number, frame: Omit<Frame, 'bytes'>): Uint8Array {
+  const writer = new ByteWriter(26).u8(direction).number(frame.session).u8(frame.flags);
+  return writer.number(frame.number).number(frame.received).finish();
+}
+
+/** Tells a caller that its session has ended. */
+export function unknownSessionFrame(session: number): Uint8Array {
+  return frameHead(TRAFFIC.fromActive, { session, flags: IS_UNKNOWN, number: 0, received: 0 });
+}
+
+export function isUnknownSession({ flags }: Frame): boolean {
+  return (flags & IS_UNKNOWN) !== 0;
+}
+
+export interface StreamParts<In> {
+  readonly loop: EventLoop;
+  readonly session: number;
+  readonly direction: typeof TRAFFIC.toActive | typeof TRAFFIC.fromActive;
+  /** May lose the frame, whose parts it concatenates. */
+  transmit(frame: readonly Uint8Array[]): void;
+  deliver(message: In): void;
+}
+
+interface UnconfirmedFrame<Out> {
+  readonly bytes: Uint8Array;
+  /** Only the last frame of a batch has its messages. */
+  readonly messages: readonly Out[] | undefined;
+}
+
+export class Stream<Out extends ToActive | FromActive, In extends ToActive | FromActive> {
+  readonly session: number;
+  /** When the other end was last heard. */
+  heardMs: number;
+  /** The size of the frames without an acknowledgment. */
+  backlogBytes = 0;
+  readonly #parts: StreamParts<In>;
+  #batch: Out[] = [];
+  /** These follow the `#confirmed` frames. The first `#sent` of them are in flight. */
+  readonly #frames: UnconfirmedFrame<Out>[] = [];
+  #confirmed = 0;
+  #sent = 0;
+  #inFlightBytes = 0;
+  #received = 0;
+  /** The frames of the batch that is arriving. */
+  #arriving: Uint8Array[] = [];
+  /** The value of `#received` at the last request for a resend in this tick. */
+  #askedAt = -1;
+  #onConfirmed: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(parts: StreamParts<In>) {
+    this.#parts = parts;
+    this.session = parts.session;
+    this.heardMs = parts.loop.elapsedMs();
+  }
+
+  send(message: Out): void {
+    if (this.#batch.push(message) === 1) this.#parts.loop.soon(() => this.#flush());
+  }
+
+  /** Calls `done` once the other end has all messages so far. */
+  whenConfirmed(done: () => void): void {
+    this.#onConfirmed = done;
+    this.#flush();
+    this.#transmit(WANTS_ACK);
+  }
+
+  tick(): void {
+    this.#askedAt = -1;
+    this.#transmit(0);
+  }
+
+  receive(frame: Frame): void {
+    const { flags, number, bytes } = frame;
+    this.heardMs = this.#parts.loop.elapsedMs();
+    this.#confirm(frame);
+    const isNext = number === this.#received && bytes.length > 0;
+    if (isNext) this.#received++;
+    if (number > this.#received && this.#askedAt !== this.#received) {
+      this.#askedAt = this.#received;
+      this.#transmit(WANTS_RESEND);
+    } else if (flags & WANTS_ACK) this.#transmit(0);
+    if (!isNext) return;
+    this.#arriving.push(new Uint8Array(bytes));
+    if ((flags & ENDS_BATCH) === 0) return;
+    const parts = this.#arriving;
+    this.#arriving = [];
+    const batch = parts.length === 1 ? (parts[0] as Uint8Array) : concatenate(parts);
+    for (const message of decodeBatch<In>(batch)) if (!this.#isClosed) this.#parts.deliver(message);
+  }
+
+  /** Returns the messages that may not have arrived. */
+  close(): Out[] {
+    this.#isClosed = true;
+    return [...this.#frames.flatMap(({ messages = [] }) => messages), ...this.#batch];
+  }
+
+  #flush(): void {
+    const messages = this.#batch;
+    if (messages.length === 0 || this.#isClosed) return;
+    this.#batch = [];
+    const batch = encodeBatch(messages);
+    const step = FRAME_BYTES_MAX();
+    for (let at = 0; at < batch.length; at += step) {
+      const bytes = batch.subarray(at, at + step);
+      this.#frames.push({ bytes, messages: at + step < batch.length ? undefined : messages });
+    }
+    this.backlogBytes += batch.length;
+    this.#pump();
+  }
+
+  #confirm({ received, flags }: Frame): void {
+    if (received < this.#confirmed) return;
+    const confirmed = this.#frames.splice(0, received - this.#confirmed);
+    for (const [at, { bytes }] of confirmed.entries()) {
+      this.backlogBytes -= bytes.length;
+      if (at < this.#sent) this.#inFlightBytes -= bytes.length;
+    }
+    this.#confirmed = received;
+    this.#sent = Math.max(0, this.#sent - confirmed.length);
+    if (flags & WANTS_RESEND) {
+      this.#sent = 0;
+      this.#inFlightBytes = 0;
+    }
+    this.#pump();
+    if (this.#frames.length > 0) return;
+    const done = this.#onConfirmed;
+    this.#onConfirmed = undefined;
+    done?.();
+  }
+
+  #pump(): void {
+    const windowBytes = WINDOW_BYTES_MAX();
+    while (this.#sent < this.#frames.length && this.#inFlightBytes < windowBytes) {
+      const { bytes, messages } = this.#frames[this.#sent] as UnconfirmedFrame<Out>;
+      this.#inFlightBytes += bytes.length;
+      const wantsAck = 2 * this.#inFlightBytes >= windowBytes || this.#onConfirmed !== undefined;
+      this.#transmit((messages ? ENDS_BATCH : 0) | (wantsAck ? WANTS_ACK : 0), bytes);
+      this.#sent++;
+    }
+  }
+
+  #transmit(flags: number, bytes: Uint8Array = new Uint8Array()): void {
+    if (this.#isClosed) return;
+    const { session, direction, transmit } = this.#parts;
+    const number = this.#confirmed + this.#sent;
+    transmit([frameHead(direction, { session, flags, number, received: this.#received }), bytes]);
+  }
+}

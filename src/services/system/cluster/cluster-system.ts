@@ -1,0 +1,261 @@
+/** The `RunningSystem` of one server of a cluster: its start, its methods and its shutdown. */
+import {
+  type Abortable,
+  abortable,
+  abortableCall,
+  onAbort,
+} from '../../../runtime/support/aborted.js';
+import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import { sleep } from '../../../runtime/support/timers.js';
+import type { Store } from '../../../store/store.js';
+import { describeForLog } from '../../../store/telemetry/events.js';
+import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
+import { checkedClose, DEFAULT_DRAIN } from '../application/application.js';
+import { type BackupLimits, Backups } from '../application/backup.js';
+import type { ActorHealth, SystemHealth } from '../application/health.js';
+import { reportedError } from '../application/inspection.js';
+import { REAL_CLOCK } from '../application/snapshot-reader.js';
+import type { CloseOptions, RunningSystem } from '../options.js';
+import type { Command } from './calls/messages.js';
+import { RemoteApplication } from './calls/remote-application.js';
+import { ClusterServer, type ServerEvent } from './server.js';
+import { StorePorts } from './store-ports.js';
+import { checkRows, writeBackup } from './stored-rows.js';
+import type { TableRows, TableState } from './table/protocol.js';
+import { type ModuleParts, ThreadDrivers } from './thread-drivers.js';
+
+const POLL_MS = 10;
+/** A start that has waited this long for an active server says why. */
+const QUIET_MS = 10_000;
+/** A closing server waits this long for another one's handover, which needs the majority. */
+const PEER_HANDOVER_MS = 15_000;
+const NO_COUNTS = { waiting: 0, outgoing: 0, deadLetters: 0, dropped: 0, exceptions: 0 };
+
+const DEACTIVATIONS = {
+  handedOver: 'has handed the actors over',
+  replaced: 'has stopped its actors, because another server has taken over',
+  expired: 'has stopped its actors, because it could not commit for 3 s',
+  edited: "has stopped its actors, because the module's files have changed; restart this server",
+};
+
+export class ClusterSystem {
+  readonly #store: Store<ShardedTopology>;
+  readonly #parts: ModuleParts;
+  readonly #name: string;
+  readonly #backups: Backups;
+  #ports!: StorePorts;
+  #application!: RemoteApplication;
+  #server: ClusterServer | undefined;
+  /** The drivers that were loaded last. */
+  #drivers: ThreadDrivers | undefined;
+  /** The last reason why the drivers did not load or start. */
+  #failure: Error | undefined;
+  #closeOptions: CloseOptions = {};
+  #leaving: Promise<void> | undefined;
+
+  constructor(store: Store<ShardedTopology>, parts: ModuleParts, dataDir: string) {
+    this.#store = store;
+    this.#parts = parts;
+    this.#name = store.replicas.layout.server as string;
+    this.#backups = new Backups(dataDir, (path, limits) => {
+      return writeBackup(path, () => this.#readRows(limits), limits.signal);
+    });
+  }
+
+  /** Resolves when this server could take over, and reaches the active one. */
+  async start(): Promise<RunningSystem> {
+    const { definition, version, options } = this.#parts;
+    const store = this.#store;
+    const capacity = await store.started;
+    const ports = new StorePorts(store);
+    this.#ports = ports;
+    const servers = ports.servers().map(({ name }) => name);
+    const registered = await new Promise<TableState>((done) => {
+      ports.table.control({ type: 'register', server: this.#name, servers }, done);
+    });
+    if (registered.version !== version) {
+      const rows = await new Promise<TableRows>((done) => ports.table.readRows(null, done));
+      checkRows(definition, rows, options);
+    }
+    await ports.survey();
+    if (this.#leaving !== undefined) throw new ConclaveError('CLOSED', 'the start was aborted');
+    const server = this.#serve(registered, () => capacity.assert());
+    const isUp = () => server.link.health !== undefined && this.#drivers !== undefined;
+    const isOver = () => isUp() || (this.#failure ?? this.#leaving) !== undefined;
+    while (!(await until(isOver, QUIET_MS))) {
+      const reason = `no server that runs the recorded version, or a majority's, has taken over`;
+      store.replicas.warn('system', `waiting for an active server: ${reason}`);
+    }
+    if (this.#failure !== undefined) throw this.#failure;
+    store.onClose({ beforeHandOver: () => this.leave() });
+    store.replicas.health.collectors.push({
+      collect: (add) => add('system_active', server.role === 'active', { version }),
+    });
+    return this.#runningSystem();
+  }
+
+  /** Hands the actors over, and ends the application's calls. Idempotent. */
+  leave(): Promise<void> {
+    this.#leaving ??= this.#server === undefined ? Promise.resolve() : this.#leave(this.#server);
+    return this.#leaving;
+  }
+
+  #serve(registered: TableState, assertCapacity: () => void): ClusterServer {
+    const { definition, version } = this.#parts;
+    const ports = this.#ports;
+    const slot = registered.slots.indexOf(this.#name);
+    const link = () => server.link;
+    this.#application = new RemoteApplication({
+      definition,
+      loop: ports.loop,
+      slot,
+      link,
+      assertCapacity,
+    });
+    const server: ClusterServer = new ClusterServer(
+      { name: this.#name, version, registered },
+      {
+        ...ports,
+        loadDrivers: (done) => {
+          ThreadDrivers.load(this.#parts).then((drivers) => {
+            this.#drivers = drivers;
+            done(drivers);
+          }, done);
+        },
+        report: (event) => this.#report(event),
+      },
+      this.#application,
+    );
+    this.#server = server;
+    ports.server = server;
+    return server;
+  }
+
+  #report(event: ServerEvent): void {
+    const { warn, lifecycle } = this.#store.replicas;
+    const { version } = this.#parts;
+    if (event.type === 'activated') {
+      const message = `runs the actors of version ${version}`;
+      warn('system', message, 'info', { event: 'system_activated', fields: { version } });
+    } else if ('error' in event) {
+      const isRepeated = this.#failure?.message === event.error.message;
+      this.#failure = event.error;
+      // A start rejects with the error instead.
+      if (isRepeated || !lifecycle.hasServed) return;
+      const until = event.type === 'unfit' ? ' until its restart' : '';
+      const problem = `this server cannot take over${until}`;
+      const message = `${problem}: ${describeForLog(event.error)}`;
+      warn('system', `${problem}: ${messageOf(event.error)}`, 'error', { message });
+    } else if (event.type !== 'standby') {
+      const level = event.type === 'handedOver' ? 'info' : 'warn';
+      warn('system', DEACTIVATIONS[event.type], level, { event: 'system_deactivated' });
+    }
+  }
+
+  async #leave(server: ClusterServer): Promise<void> {
+    const { references, endpoint } = this.#application;
+    const { drainMs = DEFAULT_DRAIN.ms } = this.#closeOptions;
+    const closed = new ConclaveError('CLOSED', 'the system is closed');
+    references.closed = closed;
+    const backupsEnded = this.#backups.close();
+    await new Promise<void>((done) => server.leave(this.#closeOptions, done));
+    await until(() => endpoint.openCount === 0, drainMs);
+    await until(() => !server.isPeerLeaving, PEER_HANDOVER_MS);
+    this.#ports.server = undefined;
+    server.close(closed);
+    endpoint.close();
+    await backupsEnded;
+  }
+
+  #runningSystem(): RunningSystem {
+    const store = this.#store;
+    const actorSystem = () => (this.#drivers as ThreadDrivers).opened.system;
+    const close = async (options?: CloseOptions): Promise<void> => {
+      if (this.#leaving === undefined) this.#closeOptions = checkedClose(options);
+      await store.close();
+    };
+    return {
+      ...this.#application.references.all(),
+      health: () => this.#health(),
+      backup: (destination, options) => this.#backups.take(destination, options),
+      admin: (options = {}) => store.admin(options),
+      kill: (name, options) => this.#command({ type: 'kill', name }, options),
+      restart: (name, options) => this.#command({ type: 'restart', name }, options),
+      close,
+      [Symbol.asyncDispose]: () => close(),
+      servers: store.replicas.system.servers,
+      get actorSystem() {
+        return actorSystem();
+      },
+      get network() {
+        return actorSystem().network;
+      },
+      remote: () => {
+        throw usage("remote() needs the 'server' option; with join, use actors and families");
+      },
+    };
+  }
+
+  #command(command: Command, options: Abortable | undefined): Promise<void> {
+    return abortableCall(command.type, options, () => {
+      const { closed } = this.#application.references;
+      const { promise, resolve, reject } = Promise.withResolvers<void>();
+      if (closed !== undefined) throw closed;
+      const cancel = (this.#server as ClusterServer).link.command(command, resolve, reject);
+      const ignoreSignal = onAbort(options?.signal, cancel);
+      return promise.finally(ignoreSignal).finally(cancel);
+    });
+  }
+
+  #health(): SystemHealth {
+    const { definition, version } = this.#parts;
+    const { role, link } = this.#server as ClusterServer;
+    const report = role === 'active' ? this.#drivers?.health() : link.health;
+    const healthOf = (name: string): [string, ActorHealth] => {
+      // The active version may lack an actor of this one.
+      const status = report === undefined && this.#leaving === undefined ? 'restarting' : 'stopped';
+      const health = report?.[name] ?? { status, ...NO_COUNTS, lastError: undefined };
+      return [name, { ...health, lastError: health.lastError && reportedError(health.lastError) }];
+    };
+    const { server = '', version: activeVersion = '' } = link.active ?? {};
+    return {
+      isRunning:
+        report !== undefined && Object.values(report).every((it) => it.status === 'running'),
+      actors: Object.fromEntries(Object.keys(definition.actors).map(healthOf)),
+      families: Object.fromEntries(Object.keys(definition.families ?? {}).map(healthOf)),
+      cluster: {
+        server: this.#name,
+        version,
+        active: report && { server, version: activeVersion },
+      },
+    };
+  }
+
+  /** `timeoutMs` limits the wait for each page. */
+  #readRows({ timeoutMs, signal }: BackupLimits): Promise<TableRows> {
+    const { promise, resolve, reject } = Promise.withResolvers<TableRows>();
+    const message = 'no backup was written, because the cluster has no majority; try again later';
+    let cancelTimer = (): void => {};
+    const setTimer = (): void => {
+      cancelTimer();
+      cancelTimer = REAL_CLOCK.setTimer(timeoutMs, () =>
+        reject(new ConclaveError('TIMEOUT', message)),
+      );
+    };
+    setTimer();
+    const cancel = this.#ports.table.readRows(null, resolve, setTimer);
+    return abortable('the backup', signal, () => promise).finally(() => {
+      cancelTimer();
+      cancel();
+    });
+  }
+}
+
+/** Resolves with false if the condition has not held in time. */
+async function until(condition: () => boolean, timeoutMs: number): Promise<boolean> {
+  for (let waitedMs = 0; !condition(); waitedMs += POLL_MS) {
+    if (waitedMs >= timeoutMs) return false;
+    await sleep(POLL_MS);
+  }
+  return true;
+}

@@ -1,0 +1,64 @@
+/** A server's requests to the replicated table. */
+import { getOrAdd } from '../../../../../actors/get-or-add.js';
+import type { Address } from '../../../../../actors/ports.js';
+import type { EventLoop } from '../../../../runtime/support/event-loop.js';
+import {
+  type Control,
+  decodeJson,
+  encodeJson,
+  PAGE,
+  sectionsIn,
+  type TableRows,
+  type TableState,
+} from './protocol.js';
+
+/** Ends the wait for a request. A command may still take effect. */
+export type Cancel = () => void;
+
+/**
+ * Repeats a request until it has a result, so the table may get several copies, also late ones.
+ * Never calls `done` at once, or after the cancellation. The result may be a short-lived view.
+ */
+export type TableRequest = (
+  kind: 'plain' | 'read',
+  bytes: Uint8Array,
+  done: (result: Uint8Array) => void,
+) => Cancel;
+
+export class TableClient {
+  readonly request: TableRequest;
+  readonly #loop: EventLoop;
+
+  constructor(request: TableRequest, loop: EventLoop) {
+    this.request = request;
+    this.#loop = loop;
+  }
+
+  control(control: Control, done: (state: TableState) => void): Cancel {
+    return this.request('plain', encodeJson(control), (it) => done(decodeJson<TableState>(it)));
+  }
+
+  /** Reads the rows of one driver, or of all, as they were at one moment after this call. */
+  readRows(driver: Address | null, done: (rows: TableRows) => void, onPage?: () => void): Cancel {
+    let cancel: Cancel;
+    const read = (reader: number, page: number, rows: TableRows): void => {
+      cancel = this.request('read', encodeJson({ reader, page, driver }), (result) => {
+        for (const [name, section] of sectionsIn(result.subarray(1))) {
+          getOrAdd(rows, name, () => []).push(new Uint8Array(section));
+        }
+        onPage?.();
+        if (result[0] === PAGE.last) done(rows);
+        else if (result[0] === PAGE.more) read(reader, page + 1, rows);
+        else begin();
+      });
+    };
+    const begin = (): void => read(randomId(this.#loop), 0, new Map());
+    begin();
+    return () => cancel();
+  }
+}
+
+/** A random integer of 52 bits. */
+export function randomId(loop: EventLoop): number {
+  return (loop.random() >>> 12) * 2 ** 32 + loop.random();
+}

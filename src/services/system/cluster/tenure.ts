@@ -1,0 +1,198 @@
+/**
+ * One epoch of the active server: its commits and its lease. One commit is in flight at a time, and
+ * has the writes of all drivers that have arrived since the last one.
+ *
+ * The lease lasts for `LEASE_MS` from the moment at which the last accepted commit was sent. A
+ * successor's claim follows that commit, so a successor that waits for as long outlasts the lease.
+ */
+import { ByteWriter } from '../../../../actors/codec/bytes.js';
+import type { Address } from '../../../../actors/ports.js';
+import { limit } from '../../../../machines/limits.js';
+import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
+import { sharedNumbers } from '../threads/feed.js';
+import type { Cancel, TableClient } from './table/client.js';
+import {
+  ACCEPTED,
+  encodeCommit,
+  type Note,
+  type TableProgress,
+  type TableRows,
+  type TableState,
+  writeSection,
+} from './table/protocol.js';
+
+export const LEASE_MS = 3_000;
+/** The earlier server's timers may be this late. */
+const LEASE_MARGIN_MS = 250;
+/** An idle server renews its lease this often. */
+const HEARTBEAT_MS = 500;
+/** A larger write takes several commits. */
+const COMMIT_BYTES_MAX = limit('table.commitBytes', 1024 * 1024, [16, 512]);
+
+/** The positions in `Tenure.cells`. Times are those of `EventLoop.elapsedMs`. */
+export const TENURE_CELLS = {
+  leaseEndMs: 0,
+  /** No callback starts before this time. */
+  callbacksFromMs: 1,
+  /** 1 during a planned handover, in which no promise starts. */
+  isHandingOver: 2,
+  /** See `probation.ts`. */
+  isOnProbation: 3,
+  length: 4,
+} as const;
+
+/**
+ * `replaced`: another server has claimed the table. `expired`: the lease has ended. `edited`: a
+ * driver would restart with the code of another version.
+ */
+export type TenureEnd = 'replaced' | 'expired' | 'edited';
+
+export interface TenureParts {
+  readonly loop: EventLoop;
+  readonly table: TableClient;
+  /** The result of the claim, and the time at which the claim was sent. */
+  readonly claimed: TableState;
+  readonly claimSentMs: number;
+  onEnd(reason: TenureEnd): void;
+}
+
+export class Tenure {
+  /** The drivers' threads read these, so they keep the lease even if this thread is blocked. */
+  readonly cells = sharedNumbers(TENURE_CELLS.length);
+  readonly claimed: TableState;
+  /** The table as of the last accepted commit. */
+  progress: TableProgress;
+  readonly #parts: TenureParts;
+  readonly #timer: Timer;
+  /** The content of the next write, and the functions that wait for it. */
+  #sections = new ByteWriter();
+  #note: Note | undefined;
+  #waiting: (() => void)[] = [];
+  /** A write is scheduled or in flight. */
+  #isBusy = false;
+  #hasEnded = false;
+  #cancelCommit: Cancel | undefined;
+  /** The reads and timers that the end cancels. */
+  readonly #pending = new Set<Cancel>();
+
+  constructor(parts: TenureParts) {
+    const { loop, claimed, claimSentMs } = parts;
+    const { epoch, sequence, holder, version, isQuiet } = claimed;
+    this.#parts = parts;
+    this.claimed = claimed;
+    this.progress = { epoch, sequence, holder, version };
+    this.cells[TENURE_CELLS.leaseEndMs] = claimSentMs + LEASE_MS;
+    const waitMs = isQuiet ? 0 : LEASE_MS + LEASE_MARGIN_MS;
+    this.cells[TENURE_CELLS.callbacksFromMs] = loop.elapsedMs() + waitMs;
+    this.#timer = loop.every(HEARTBEAT_MS, () => {
+      if (this.checkLease() && !this.#isBusy) this.afterCommit(() => {});
+    });
+  }
+
+  /** Whether the callbacks of all earlier epochs have ended. */
+  get isQuiet(): boolean {
+    return this.#parts.loop.elapsedMs() >= (this.cells[TENURE_CELLS.callbacksFromMs] as number);
+  }
+
+  /** `rows` are one turn's changes of the driver. After the end, `done` is never called. */
+  write(driver: Address, rows: Uint8Array, done: () => void): void {
+    writeSection(this.#sections, driver, rows);
+    this.afterCommit(done);
+  }
+
+  note(note: Note, done: () => void = () => {}): void {
+    this.#note = { ...this.#note, ...note };
+    this.afterCommit(done);
+  }
+
+  /**
+   * Calls `done` once all earlier writes are committed, by a commit that was sent after this call.
+   * That proves that this server was still the active one at the time of the call.
+   */
+  afterCommit(done: () => void): void {
+    if (this.#hasEnded) return;
+    this.#waiting.push(done);
+    this.#schedule();
+  }
+
+  /** Reads the rows of one driver, or of all. A caller must first wait for its own writes. */
+  readRows(driver: Address | null, done: (rows: TableRows) => void): void {
+    if (this.#hasEnded) return;
+    const cancel = this.#parts.table.readRows(driver, (rows) => {
+      this.#pending.delete(cancel);
+      done(rows);
+    });
+    this.#pending.add(cancel);
+  }
+
+  /** Like `EventLoop.after`, but the end cancels the timer. */
+  after(delayMs: number, run: () => void): void {
+    if (this.#hasEnded) return;
+    const { loop } = this.#parts;
+    const cancel = (): void => loop.cancel(timer);
+    const timer = loop.after(delayMs, () => {
+      this.#pending.delete(cancel);
+      run();
+    });
+    this.#pending.add(cancel);
+  }
+
+  /** Returns false if the tenure has ended, which it does now if the lease is over. */
+  checkLease(): boolean {
+    const isOver = this.#parts.loop.elapsedMs() >= (this.cells[TENURE_CELLS.leaseEndMs] as number);
+    if (isOver) this.fail('expired');
+    return !this.#hasEnded;
+  }
+
+  fail(reason: TenureEnd): void {
+    if (this.#hasEnded) return;
+    this.end();
+    this.#parts.onEnd(reason);
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.cells[TENURE_CELLS.leaseEndMs] = 0;
+    this.#parts.loop.cancel(this.#timer);
+    this.#cancelCommit?.();
+    for (const cancel of this.#pending) cancel();
+  }
+
+  #schedule(): void {
+    if (this.#isBusy || this.#waiting.length === 0) return;
+    this.#isBusy = true;
+    this.#parts.loop.soon(() => {
+      if (this.#hasEnded) return;
+      const bytes = this.#sections.finishInPlace();
+      const note = this.#note;
+      const waiting = this.#waiting;
+      this.#sections = new ByteWriter(Math.min(bytes.length, COMMIT_BYTES_MAX()));
+      this.#note = undefined;
+      this.#waiting = [];
+      this.#commit(bytes, note, () => {
+        this.#isBusy = false;
+        for (const done of waiting) if (!this.#hasEnded) done();
+        this.#schedule();
+      });
+    });
+  }
+
+  #commit(rest: Uint8Array, note: Note | undefined, done: () => void): void {
+    const { loop, table } = this.#parts;
+    const { epoch, holder } = this.progress;
+    const sequence = this.progress.sequence + 1;
+    const bytes = rest.subarray(0, COMMIT_BYTES_MAX());
+    const isLast = bytes.length === rest.length;
+    const sentMs = loop.elapsedMs();
+    const command = encodeCommit({ epoch, sequence, isLast, note, bytes });
+    this.#cancelCommit = table.request('plain', command, (result) => {
+      if (result[0] !== ACCEPTED) this.fail('replaced');
+      // The drivers may already have stopped, so a lease that has ended is not renewed.
+      if (!this.checkLease()) return;
+      this.cells[TENURE_CELLS.leaseEndMs] = sentMs + LEASE_MS;
+      this.progress = { epoch, sequence, holder, version: note?.version ?? this.progress.version };
+      if (isLast) done();
+      else this.#commit(rest.subarray(bytes.length), undefined, done);
+    });
+  }
+}

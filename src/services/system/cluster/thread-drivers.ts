@@ -1,0 +1,281 @@
+/** The drivers of one epoch on worker threads, in an actor system of their own. */
+import type { MessagePort } from 'node:worker_threads';
+import type { Address, Envelope } from '../../../../actors/ports.js';
+import { describeFailure } from '../../../runtime/host/failure.js';
+import type { SystemEvent } from '../../../runtime/host/system-options.js';
+import { hasChanged, type ModuleHash } from '../../../runtime/loader/module-hash.js';
+import { ConclaveError, usage } from '../../../runtime/support/errors.js';
+import { queueMicrotask } from '../../../runtime/support/timers.js';
+import { DEFAULT_DRAIN } from '../application/application.js';
+import { place } from '../application/placement.js';
+import { type Asker, REAL_CLOCK } from '../application/snapshot-reader.js';
+import type { SystemDefinition } from '../define.js';
+import { ownerOf } from '../messaging/addresses.js';
+import { refusalOf } from '../messaging/messages.js';
+import { type OpenSystem, openThreads, spawnAll, warnOfSkippedState } from '../open-threads.js';
+import type { CloseOptions, SystemOptions } from '../options.js';
+import { liveRows } from '../storage/rows.js';
+import { type Question, sharedCounters } from '../threads/feed.js';
+import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
+import type { Carried, Command, HealthReport } from './calls/messages.js';
+import { Probation, type WaitingStep } from './probation.js';
+import type { DriverEpoch, Drivers } from './server.js';
+import { checkUnclaimedRows } from './stored-rows.js';
+import type { Cancel } from './table/client.js';
+import { recordsIn } from './table/protocol.js';
+import { TENURE_CELLS } from './tenure.js';
+import { type DriverStart, type FromDriver, PROCESS_LOOP, VERDICTS } from './thread-link.js';
+
+const POLL_MS = 5;
+/** Calls wait during this part of a handover. Unfinished messages continue on the next server. */
+const DRAIN_MS = 1_000;
+const NO_LIMITS = { timeoutMs: Infinity, signal: undefined };
+
+export interface ModuleParts {
+  readonly definition: SystemDefinition;
+  readonly hash: ModuleHash;
+  readonly version: string;
+  readonly options: SystemOptions;
+}
+
+/** The channel to one incarnation of a driver; see `thread-link.ts`. */
+interface DriverChannel {
+  readonly port: MessagePort;
+  readonly promises: Int32Array;
+  step?: WaitingStep;
+}
+
+export class ThreadDrivers implements Drivers {
+  opened!: OpenSystem;
+  readonly #parts: ModuleParts;
+  readonly #channels = new Map<Address, DriverChannel>();
+  /** Resolves when each driver has loaded the module. */
+  readonly #loaded = Promise.withResolvers<void>();
+  #loadedCount = 0;
+  #booted!: Promise<void>;
+  #epoch: (Omit<DriverEpoch, 'rows'> & { readonly probation: Probation }) | undefined;
+
+  /** Rejects with `ACTOR_FAILED`, or with `USAGE` if the module was edited since the start. */
+  static async load(parts: ModuleParts): Promise<ThreadDrivers> {
+    const drivers = new ThreadDrivers(parts);
+    await assertUnchanged(parts);
+    await drivers.#open();
+    try {
+      await Promise.race([drivers.#loaded.promise, drivers.#booted]);
+      await assertUnchanged(parts);
+      return drivers;
+    } catch (error) {
+      await drivers.opened.system.close();
+      throw error;
+    }
+  }
+
+  private constructor(parts: ModuleParts) {
+    this.#parts = parts;
+  }
+
+  start({ tenure, relay, rows }: DriverEpoch, done: (error?: Error) => void): void {
+    const { definition, version, options } = this.#parts;
+    const { system, counters, placements } = this.opened;
+    const probation = new Probation(tenure, PROCESS_LOOP);
+    const isChecked = tenure.claimed.version === version;
+    this.#epoch = { tenure, relay, probation };
+    try {
+      warnOfSkippedState(system, checkUnclaimedRows(definition, rows, isChecked ? SKIPS : options));
+    } catch (error) {
+      done(error as Error);
+      return;
+    }
+    for (const name of placements.keys()) this.#sendRows(name, rows.get(name), { isChecked });
+    const boot = (): void => void Atomics.sub(counters, SYSTEM_COUNTERS.loading, 1);
+    const recordOnceAccepted = (): void => {
+      if (Atomics.load(counters, SYSTEM_COUNTERS.loading) === 1) tenure.note({ version }, boot);
+      else tenure.after(POLL_MS, recordOnceAccepted);
+    };
+    if (isChecked) boot();
+    else recordOnceAccepted();
+    this.#booted.then(async () => {
+      done();
+      // A partition answers a count once all its members have started.
+      const partitions = [...placements].filter(([, { input }]) => input.partition);
+      await Promise.allSettled(partitions.map(([name, it]) => it.reader.count(name, NO_LIMITS)));
+      probation.onStarted();
+    }, done);
+  }
+
+  call({ driver, correlation, payload }: Carried<'call'>, options: { isRepeated: boolean }): void {
+    const { endpoint, references } = this.opened.application;
+    const error = this.#unreachable(driver);
+    if (error !== undefined) {
+      const refusal = refusalOf({ from: driver, correlation }, describeFailure(error));
+      const reply = { driver, correlation, payload: refusal.payload as Uint8Array };
+      this.#epoch?.relay.reply({ type: 'reply', ...reply });
+      return;
+    }
+    const { repeats } = references.caller;
+    if (options.isRepeated) repeats.set(driver, (repeats.get(driver) ?? 0) + 1);
+    endpoint.send({ to: driver, kind: 'custom', rpc: 'request', correlation, payload });
+  }
+
+  ask(driver: Address, question: Question, asker: Asker): Cancel {
+    const { reader } = this.opened.placements.get(driver) ?? {};
+    if (reader !== undefined) return reader.ask(question, asker);
+    // Only a newer or an older version has this driver. It has no dead letters that can be handled.
+    if (question.type === 'letters') asker.answer({ type: 'letters', letters: [] });
+    else if (question.type !== 'watch') asker.fail(this.#unreachable(driver));
+    return () => {};
+  }
+
+  command({ type, name }: Command, done: (error?: unknown) => void): void {
+    this.opened.application.calls[type](name).then(() => done(), done);
+  }
+
+  health(): HealthReport {
+    const { actors, families } = this.opened.application.calls.health();
+    const entries = Object.entries({ ...actors, ...families }).map(([name, health]) => {
+      return [
+        name,
+        { ...health, lastError: health.lastError && describeFailure(health.lastError) },
+      ];
+    });
+    return Object.fromEntries(entries);
+  }
+
+  finishPromises({ drainMs, finishPromises = true }: CloseOptions, done: () => void): void {
+    const { tenure, probation } = this.#epoch ?? {};
+    if (tenure === undefined) return;
+    const waitMs = finishPromises ? (drainMs ?? DEFAULT_DRAIN.ms * DEFAULT_DRAIN.timesMax) : 0;
+    const endMs = PROCESS_LOOP.elapsedMs() + waitMs;
+    const poll = (): void => {
+      const isRunning = this.#channels.values().some((it) => Atomics.load(it.promises, 0) > 0);
+      const isLate = PROCESS_LOOP.elapsedMs() >= endMs;
+      // A thread may be just starting a promise, which the drain then waits for.
+      Atomics.store(this.opened.counters, SYSTEM_COUNTERS.finishesPromises, Number(!isLate));
+      if (isRunning && !isLate) tenure.after(POLL_MS, poll);
+      else done();
+    };
+    probation?.end();
+    tenure.cells[TENURE_CELLS.isHandingOver] = 1;
+    tenure.after(POLL_MS, poll);
+  }
+
+  drain(done: () => void): void {
+    Atomics.store(this.opened.counters, SYSTEM_COUNTERS.closing, 1);
+    void this.opened.system.drain(DRAIN_MS).then(done);
+  }
+
+  stop(done: () => void): void {
+    this.#epoch?.probation.end();
+    this.#epoch = undefined;
+    void this.opened.application.calls.close({ drainMs: 0, finishPromises: false }).then(done);
+  }
+
+  async #open(): Promise<void> {
+    const { definition, hash, options } = this.#parts;
+    const { network, onEvent } = options;
+    const placements = place(definition, options, (driver) => ({
+      ...REAL_CLOCK,
+      readStored: async () => {
+        const sections = await new Promise<Uint8Array[]>((done) => this.#readRows(driver, done));
+        return liveRows(ownerOf(driver), recordsIn(sections));
+      },
+    }));
+    const systemOptions = {
+      ...(network && { network }),
+      ...(onEvent && { onEvent }),
+      eventObserver: (event: SystemEvent) => this.#onEvent(event),
+    };
+    this.opened = await openThreads({ definition, placements, options, systemOptions });
+    const { endpoint } = this.opened.application;
+    endpoint.isRelay = true;
+    endpoint.onMessage = (envelope: Envelope) => this.#epoch?.relay.fromDriver(envelope);
+    // The drivers boot once this server has counted down too.
+    Atomics.add(this.opened.counters, SYSTEM_COUNTERS.loading, 1);
+    const { signal: _, ...withoutSignal } = options;
+    this.#booted = spawnAll(this.opened, hash.url, withoutSignal);
+    this.#booted.catch(() => {});
+  }
+
+  #onEvent(event: SystemEvent): void {
+    const { actor: driver } = event;
+    if (event.type === 'spawned') queueMicrotask(() => this.#connect(driver, event.incarnation));
+    if (event.type !== 'exited') return;
+    const { step } = this.#channels.get(driver) ?? {};
+    this.#channels.delete(driver);
+    if (step !== undefined) this.#epoch?.probation.leave(step);
+    const { death, restartInMs } = event;
+    if (death.cause !== 'failed') return;
+    const error = describeFailure(death.error);
+    this.#epoch?.relay.broadcast({ type: 'crashed', driver, error, restartInMs });
+  }
+
+  #connect(driver: Address, incarnation: number): void {
+    const channel = { port: this.opened.system.channel(driver), promises: sharedCounters() };
+    this.#channels.set(driver, channel);
+    channel.port.on('message', (message: FromDriver) => {
+      // The next incarnation may have read the rows already, so a late write must not follow.
+      if (this.#channels.get(driver) !== channel) return;
+      if (message.type !== 'loaded') this.#receive(driver, channel, message);
+      else if (incarnation > 1) void this.#restart(driver, channel);
+      else if (++this.#loadedCount === this.opened.placements.size) this.#loaded.resolve();
+    });
+    if (incarnation > 1) this.#epoch?.relay.broadcast({ type: 'resend', driver });
+  }
+
+  #receive(driver: Address, channel: DriverChannel, message: FromDriver): void {
+    const { tenure, probation } = this.#epoch ?? {};
+    if (message.type === 'write') {
+      tenure?.write(driver, message.rows, () => channel.port.postMessage(message.token));
+    } else if (message.type === 'step') {
+      const decide: WaitingStep['decide'] = (verdict) => {
+        Atomics.compareExchange(message.verdict, 0, VERDICTS.waiting, VERDICTS[verdict]);
+        Atomics.notify(message.verdict, 0);
+      };
+      channel.step = { name: message.name, decide };
+      if (probation === undefined) decide('run');
+      else probation.enter(channel.step);
+    } else if (message.type === 'leaseEnd') tenure?.fail('expired');
+    else if (channel.step !== undefined) probation?.leave(channel.step);
+  }
+
+  /** A new thread has loaded the module from its files, which may now have another version. */
+  async #restart(driver: Address, channel: DriverChannel): Promise<void> {
+    if (await hasChanged(this.#parts.hash)) this.#epoch?.tenure.fail('edited');
+    this.#readRows(driver, (sections) => {
+      if (this.#channels.get(driver) !== channel) return;
+      this.#sendRows(driver, sections, { isChecked: true });
+    });
+  }
+
+  #readRows(driver: Address, done: (sections: Uint8Array[]) => void): void {
+    const { tenure } = this.#epoch ?? {};
+    tenure?.afterCommit(() => tenure.readRows(driver, (rows) => done(rows.get(driver) ?? [])));
+  }
+
+  #sendRows(driver: Address, rows: Uint8Array[] = [], { isChecked }: { isChecked: boolean }): void {
+    const { port, promises } = this.#channels.get(driver) ?? {};
+    const { cells } = this.#epoch?.tenure ?? {};
+    if (port === undefined || promises === undefined || cells === undefined) return;
+    const buffers = rows.map(({ buffer }) => buffer as ArrayBuffer);
+    port.postMessage({ rows, isChecked, cells, promises } satisfies DriverStart, buffers);
+  }
+
+  #unreachable(driver: Address): Error | undefined {
+    const { supervisor, reader } = this.opened.placements.get(driver) ?? {};
+    if (supervisor === undefined) {
+      const problem = `the active version of the module has no '${ownerOf(driver)}'`;
+      return new ConclaveError('NO_SUCH_ACTOR', `${problem}; finish the deploy first`);
+    }
+    if (!supervisor.hasGivenUp) return undefined;
+    const message = `the actor '${driver}' crashed, and will not restart`;
+    return reader?.endReason ?? new ConclaveError('ACTOR_FAILED', message);
+  }
+}
+
+/** A server that recorded this version has decided to skip the state that it does not load. */
+const SKIPS = { skipIncompatible: true };
+
+async function assertUnchanged({ hash }: ModuleParts): Promise<void> {
+  if (!(await hasChanged(hash))) return;
+  throw usage("the module's files have changed since this server started; restart the server");
+}
