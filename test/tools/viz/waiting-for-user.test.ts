@@ -44,7 +44,7 @@ function shop(checkMs = 1) {
     stubs: {
       charge: ({ choose }) => {
         const result = choose(['paid', 'declined']);
-        choose(['fast', 'slow']);
+        choose(['fast', 'too slow']);
         return result;
       },
     },
@@ -127,7 +127,7 @@ test('the user picks each option of choose, and a link and an edit keep the pick
     t.notMatch(JSON.stringify(player.recording.events), /chooses/, 'the stub has not run');
     t.notOk(player.stepForward());
     ask(player, { type: 'choose', option });
-    t.match(player.question, { options: ['fast', 'slow'], earlier: [outcome] });
+    t.match(player.question, { options: ['fast', 'too slow'], earlier: [outcome] });
     ask(player, { type: 'choose', option: 1 });
     t.same([player.question, valueAt(player, 'A')], [undefined, outcome]);
     const linked = new Player(player.setup, player.session.driven);
@@ -136,6 +136,21 @@ test('the user picks each option of choose, and a link and an edit keep the pick
     t.equal(rerun(edited, repeatableRun(player)), 0);
     t.equal(valueAt(edited, 'A'), outcome);
   }
+});
+
+test('a reload does not repeat the answer to a call that a kill has cancelled', async (t) => {
+  const player = play(shop());
+  send(player, 'order', 'pay', '', 'A');
+  ask(player, { type: 'choose', option: 1 });
+  for (const type of ['kill', 'restart'] as const) {
+    player.act({ type, actor: 'order' });
+    player.advance(SECOND);
+  }
+  for (const option of [0, 0]) ask(player, { type: 'choose', option });
+  const reloaded = play(shop());
+  rerun(reloaded, repeatableRun(player));
+  t.same([valueAt(player, 'A'), valueAt(reloaded, 'A')], ['paid', 'paid']);
+  t.same(new Player(player.setup, player.session.driven).recording.events, player.recording.events);
 });
 
 test('an event continues a run that has finished, and is refused after a violation', async (t) => {

@@ -30,7 +30,7 @@ import {
   testOf,
 } from './scenarios.js';
 import type { ControlledRun } from './system-controls.js';
-import type { Question } from './user-choices.js';
+import { isAnswer, type Question } from './user-choices.js';
 import { countText } from './words.js';
 
 /** The options that define a run, apart from the user's actions. */
@@ -217,6 +217,7 @@ export class Player extends Playback {
     if (this.isPaced && this.hasStopped) {
       throw new RangeError(this.#session.violations.length > 0 ? AFTER_VIOLATION : this.endReason);
     }
+    if (!isAnswer(action)) this.#discardAnswers();
     this.#act(action);
     this.#question = undefined;
     this.toEnd();
@@ -250,6 +251,19 @@ export class Player extends Playback {
   /** Runs the simulation a little further, for a step or a jump. Returns false if it cannot. */
   protected extend(): boolean {
     return !this.isOver && this.#stepOrAsk();
+  }
+
+  /**
+   * Discards the answers for the next step, because another action can cancel that step. A reload
+   * would otherwise give those answers to a later question.
+   */
+  #discardAnswers(): void {
+    const { actions, steps, now } = this.#session;
+    const first = actions.findIndex(({ step, action }) => step === steps && isAnswer(action));
+    if (first < 0) return;
+    this.#rewind(actions.slice(0, first), steps, this.#actionPositions[first] as number);
+    this.#session.goTo(steps, now);
+    this.toEnd();
   }
 
   /** Repeats the simulation with these actions up to `step`, and keeps `length` recorded events. */

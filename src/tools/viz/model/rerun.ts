@@ -8,6 +8,7 @@ import type { DrivenRun, SimAction } from '../../sim/index.js';
 import type { Flight } from './flights.js';
 import { textOf } from './message-text.js';
 import type { Player } from './player.js';
+import { isAnswer } from './user-choices.js';
 
 export interface RepeatableRun extends DrivenRun {
   /** Describes each message that an action names, by its number. An edit changes those numbers. */
@@ -49,10 +50,6 @@ export function rerun(player: Player, { actions, end, messages }: RepeatableRun)
 }
 
 const FIRST_OPTION: SimAction = { type: 'ask', request: { type: 'choose', option: 0 } };
-
-function isAnswer(action: SimAction): boolean {
-  return action.type === 'ask' && action.request.type === 'choose';
-}
 
 /** Stops at a question if `nextAnswer` returns none. */
 function runAndAnswer(

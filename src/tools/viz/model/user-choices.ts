@@ -3,6 +3,7 @@
  * cannot wait inside it. The player therefore undoes a step that had an unanswered question, and
  * repeats that step after the answer.
  */
+import type { SimAction } from '../../sim/index.js';
 import type { Simulation } from '../../sim/simulation.js';
 import { valueText } from '../../system-sim/words.js';
 
@@ -22,6 +23,10 @@ interface StepChoices {
   readonly answers: number[];
   readonly picked: string[];
   unanswered?: Question;
+}
+
+export function isAnswer(action: SimAction): boolean {
+  return action.type === 'ask' && action.request.type === 'choose';
 }
 
 export class UserChoices {
@@ -46,7 +51,9 @@ export class UserChoices {
   pick(caller: string, stub: string, values: readonly unknown[]): number | undefined {
     if (values.length === 1) return 0;
     const choices = this.#choicesOf(this.#sim.kernel.steps);
-    const options = values.map((it) => valueText(it));
+    // Quotation marks are needed only to tell a string from another value.
+    const areLabels = values.every((it) => typeof it === 'string' && it.trim() !== '');
+    const options = values.map((it) => (areLabels ? String(it) : valueText(it)));
     const position = choices.answers.shift();
     const option = options[position ?? -1];
     if (option !== undefined) {
