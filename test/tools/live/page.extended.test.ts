@@ -134,6 +134,9 @@ test('live page: shows message contents and the consistency verdict', inChromium
     await page.locator('.command output', { hasText: 'OK' }).waitFor();
   };
   await say();
+  const whileWaiting = `document.querySelector('.command').requestSubmit();
+    document.querySelector('.command output').textContent`;
+  t.match(await page.evaluate(whileWaiting), /^Waiting/, 'the previous reply is gone');
   // The entry was on its way to the followers, and has its name in their logs.
   const selecting = `[...conclave.player.recording.flights.all].reverse().some((flight) => {
     const isIt = String.fromCharCode(...(flight.payload ?? [])).includes('greeting');

@@ -59,6 +59,9 @@ export class CommandLine implements View {
   async #send(): Promise<void> {
     const line = this.#input.value.trim();
     if (line === '' || this.#player?.line === undefined) return;
+    // The previous command's reply must not pass for the reply to this one.
+    this.#reply.classList.remove('wrong');
+    this.#reply.textContent = 'Waiting for the reply …';
     const { isError, text } = await this.#player.line.request({ type: 'command', line });
     this.#reply.classList.toggle('wrong', isError);
     this.#reply.textContent = text;
