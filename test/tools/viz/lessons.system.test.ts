@@ -177,6 +177,14 @@ test('a reload, an undo and a closed lesson show what the user had', inChromium,
   await says('.run-title', '5 nodes');
   await reload(page);
   t.match(await page.textContent('.run-title'), /5 nodes/);
+
+  await click(page, 'Raft roles');
+  for (const name of ['kill the leader', 'split in two']) {
+    await advance(page, 1000);
+    await click(page, name);
+  }
+  await advance(page, 2000);
+  await says('#now', 'leads term 3');
 });
 
 scaledTest('the last story leads to the levels, and clicks solve each', inChromium, async (t) => {
