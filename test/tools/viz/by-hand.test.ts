@@ -10,7 +10,7 @@ import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import type { InstanceState, KeyPage } from '../../../src/tools/viz/live/system-requests.js';
 import { rowsAround } from '../../../src/tools/viz/model/event-rows.js';
 import { LeafNames } from '../../../src/tools/viz/model/leaf-names.js';
-import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
+import { type LiveConnection, LivePlayer } from '../../../src/tools/viz/model/live-player.js';
 import { systemNowText } from '../../../src/tools/viz/model/now-text.js';
 import type { Playback } from '../../../src/tools/viz/model/playback.js';
 import {
@@ -99,6 +99,20 @@ test('a trace that lacks the transitions calls no event ignored', async (t) => {
     return systemNowText(player);
   });
   t.same(texts, ['a ignores pay: no active state handles it', 'a handles pay: stays in empty']);
+});
+
+test('under run, a paused actor is shown as paused, and not as a timeout', async (t) => {
+  const simulated = alone(order);
+  simulated.act({ type: 'pause', actor: 'a' });
+  const request: LiveConnection['request'] = async () => ({ isError: true, text: 'timed out' });
+  const line = { takesEvents: true, request } as LiveConnection;
+  const player = new LivePlayer({ title: '', header: simulated.header, line, now: () => 0 });
+  player.addEvents(simulated.recording.events, 0);
+  const answered = Promise.withResolvers<void>();
+  const live = readerOf(player, answered.resolve) as SystemReader;
+  live.read('a');
+  await answered.promise;
+  t.equal(live.read('a'), 'a is paused');
 });
 
 const region = (event: string) => ({

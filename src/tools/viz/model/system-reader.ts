@@ -176,6 +176,14 @@ class LiveReader implements SystemReader {
     return this.#player.endTime / 1000;
   }
 
+  /** A question to an actor that is down or paused fails with a timeout, which hides the cause. */
+  #explain(request: Question, error: string): string {
+    if (!('actor' in request)) return error;
+    const { recording } = this.#player;
+    const { status } = recording.stateOf(request.actor, recording.length);
+    return status === 'up' ? error : `${request.actor} is ${status}`;
+  }
+
   /** Returns the latest answer at once, and repeats the question if that answer is stale. */
   #ask(request: Question): Answer {
     if (this.#answers.size > ANSWERS_MAX) this.#answers.clear();
@@ -184,7 +192,7 @@ class LiveReader implements SystemReader {
     if (this.#now() < answer.staleAtMs) return answer;
     answer.staleAtMs = Infinity;
     void this.#line.request({ type: 'ask', request }).then(({ isError, text }) => {
-      answer.value = isError ? text : JSON.parse(text);
+      answer.value = isError ? this.#explain(request, text) : JSON.parse(text);
       answer.receivedAtMs = this.#now();
       answer.staleAtMs = this.#now() + FRESH_MS[isError ? 'members' : request.type];
       this.#onAnswer();
