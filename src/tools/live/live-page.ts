@@ -320,6 +320,8 @@ export class LivePage {
     let error: string | undefined;
     let text = 'done';
     try {
+      // This precedes the restart, so that a new exception stays.
+      if (action.type === 'restart') this.#clearException(action.actor, 'is restarted by hand');
       if (action.type === 'ask') text = await this.#ask(action.request);
       else if (this.#shown?.servers !== undefined) await this.#shown.servers.do(action);
       else
@@ -332,12 +334,27 @@ export class LivePage {
   }
 
   async #ask(request: ScenarioRequest): Promise<string> {
-    if (this.#shown?.askSystem !== undefined) return this.#shown.askSystem(request);
+    if (this.#shown?.askSystem !== undefined) {
+      const text = await this.#shown.askSystem(request);
+      if (request.type === 'retry') {
+        this.#clearException(String(request['actor']), 'has handled a dead letter');
+      }
+      return text;
+    }
     if (request.type === 'job') return this.#runJob();
     const words = adminWordsFor(request)?.map(String);
     const administer = this.#shown?.administer;
     if (words && administer) return `admin ${words.join(' ')}: ${await administer(words)}`;
     throw new RangeError('this system does not accept commands; use one of its clients');
+  }
+
+  /** Removes the mark of an exception, after the user has dealt with it. */
+  #clearException(actor: string, message: string): void {
+    if (!this.#shown?.systemActors?.includes(actor)) return;
+    const at = this.#shown.system.now();
+    const fields = { clearsException: true };
+    this.#outbox.add(batchOf([{ at, actor, type: 'log', level: 'info', message, fields }]));
+    this.#passSoon();
   }
 
   async #runJob(): Promise<string> {

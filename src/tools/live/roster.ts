@@ -9,7 +9,7 @@ const KEPT = new Set<TraceBody['type']>(['state', 'exit', 'server', 'pause', 're
 
 export class Roster {
   readonly #last = new Map<Address, Map<TraceBody['type'], TraceEvent>>();
-  /** The last error of each actor, which stays until the actor is killed. */
+  /** The last error of each actor, which stays until `LivePage` clears it. */
   readonly #errors = new Map<Address, TraceEvent>();
 
   update(events: readonly TraceEvent[]): void {
@@ -19,9 +19,10 @@ export class Roster {
         // The server is unreachable, so the stored state of its actors is out of date. Discard it.
         for (const actor of event.actors) this.#last.set(actor, new Map());
       }
-      if (event.type === 'log' && event.level === 'error') this.#errors.set(event.actor, event);
-      if (event.type === 'exit' && event.reason !== 'failed')
-        this.#errors.delete(ownerOf(event.actor));
+      if (event.type === 'log') {
+        if (event.level === 'error') this.#errors.set(ownerOf(event.actor), event);
+        if (event.fields?.['clearsException']) this.#errors.delete(event.actor);
+      }
       if (KEPT.has(event.type)) this.#keep(event);
     }
   }

@@ -29,6 +29,7 @@ const order = setup({
         add: { actions: assign({ items: ({ context, event }) => [...context.items, event.name] }) },
         pay: { guard: 'hasItems', target: 'paid', description: 'needs an item' },
         crash: 'crashing',
+        tear: { actions: () => { throw new Error('torn'); } },
         wrap: { guard: () => { if (wraps++ === 0) throw new Error('no paper'); return true; } },
       },
     },
@@ -45,7 +46,7 @@ const feeder = createMachine({
 export default defineSystem({
   actors: { feeder: { machine: feeder, persist: true } },
   families: { order: { machine: order, persist: true } },
-  stubs: { charge: ({ choose }) => choose(['ok', 'declined']) },
+  stubs: { charge: ({ choose }) => choose(['ok', 'declined']) + choose(['at once', 'much later']) },
   requests: {
     order: { keys: ['A', 'B'], events: [{ type: 'add', name: 'tea' }, { type: 'add', name: 'jam' }, 'pay'] },
   },
@@ -65,7 +66,7 @@ async function sendEvent(page: Page, actor: string, type: string): Promise<void>
 }
 
 /** Kills, restarts and pauses the family, whose selected member has one item. */
-async function disturbFamily(page: Page, item: string): Promise<void> {
+async function disturbFamily(t: Test, page: Page, item: string): Promise<void> {
   await page.click('[data-do="kill"]');
   await shows(page, '[data-actor="order"] .term', 'down');
   await sendEvent(page, 'order', 'add');
@@ -78,6 +79,7 @@ async function disturbFamily(page: Page, item: string): Promise<void> {
   await shows(page, '#status', 'order is paused');
   await shows(page, '[data-actor="order"] .backlog', '1 held');
   await page.click('[data-do="resume"]');
+  t.equal(await page.locator('#status.shown', { hasText: 'is paused' }).count(), 0);
   await shows(page, '.member-lookup output', `[${item}, tea]`);
 }
 
@@ -120,7 +122,7 @@ test('the playground plays a shop by clicks on its arrows', inChromium, async (t
   await page.evaluate('conclave.setSpeed(10)');
   await payForB(t, page);
   t.equal(await arrow(page, 'crash').count(), 0, 'only the events of requests are marked');
-  await disturbFamily(page, 'jam');
+  await disturbFamily(t, page, 'jam');
   await shows(page, '#cluster .why', '“time out” fires “after 15min” of order#B');
   await shows(page, '#prompt', 'Play skips to “after 15min” of order#B');
   await reload(page);
@@ -148,7 +150,17 @@ test('the playground plays a shop by clicks on its arrows', inChromium, async (t
   await sendEvent(page, 'order', 'crash');
   await shows(page, '#prompt', 'The stub “charge” of order#A chooses');
   await click(page, 'declined');
+  // This is the second click of a double click, after the next question has appeared.
+  await page.getByRole('button', { name: 'at once' }).dispatchEvent('click', { detail: 2 });
+  t.same(await page.evaluate('conclave.player.question.earlier'), ['declined']);
+  await click(page, 'much later');
   await shows(page, '#broken', 'no <b>card');
+  // A later playground on this port has another address, and must not repeat this run.
+  const [address = ''] = page.url().split('#');
+  await page.evaluate(`history.replaceState(null, '', '/earlier/')`);
+  await page.goto(address);
+  await shows(page, '[data-actor="order"] .term', 'member');
+  t.equal(await page.evaluate('conclave.player.session.actions.length'), 0);
   await stop();
 });
 
@@ -172,8 +184,11 @@ test(
     await page.click('[data-actor="order"]');
     await shows(page, '#letters', /wrap from feeder to order#k35.*no paper/s);
     await click(page, 'retry');
-    await shows(page, '#exception:visible', 'no paper');
-    await disturbFamily(page, 'x');
+    await shows(page, '#status', 'has handled the dead letter');
+    await page.locator('.node.threw').waitFor({ state: 'detached' });
+    await sendEvent(page, 'order', 'tear');
+    await shows(page, '#exception:visible', 'torn');
+    await disturbFamily(t, page, 'x');
     t.notOk(await page.isVisible('#exception'), 'a restart by hand clears the exception');
     await sendEvent(page, 'order', 'crash');
     await shows(page, '[data-actor="order"]', '1 of 41 failed');

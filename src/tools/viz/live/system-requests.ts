@@ -24,7 +24,7 @@ export type SystemRequest =
   | { type: 'backlogs' }
   /** The answer lists the oldest dead letters that the actor stores, each as a `LetterSummary`. */
   | { type: 'letters'; actor: string }
-  | { type: 'retry'; letter: string }
+  | { type: 'retry'; actor: string; letter: string }
   /** Only in the playground, like all that follow. Sends the event of `requests` with this type. */
   | { type: 'request'; actor: string; key: string; event: string }
   /** Fires the actor's next timer. */

@@ -22,10 +22,8 @@ export interface ActorState {
   readonly clockAheadMicros: Micros;
   /** Set for a family. */
   readonly members?: MemberCounts;
-  /** The last exception. It outlasts the restart after a crash, but not that after a kill. */
+  /** The last exception. It stays until the user restarts the actor, or retries a dead letter. */
   readonly exception?: string | undefined;
-  /** True from the kill of an actor that has an exception until its restart. */
-  readonly wasKilled?: boolean;
 }
 
 export const NOT_STARTED: ActorState = {

@@ -403,18 +403,12 @@ export class Recording implements Recorder {
           status: 'up',
           incarnation: event.incarnation,
           remains: this.#tracks.get(actor)?.last?.remains,
-          ...(this.stateOf(actor, position).wasKilled && {
-            wasKilled: false,
-            exception: undefined,
-          }),
         });
         break;
       case 'exit':
         this.#exited(actor, event.reason === 'stopped', position);
         if (this.#sim === undefined) this.flights.receiverDied(actor, event.at, position);
         if (event.reason === 'failed') this.#threw(actor, position, event.error);
-        else if (this.stateOf(actor, position).exception)
-          this.#set(actor, position, { wasKilled: true });
         break;
       case 'server':
         this.#serverChanged(event, position);
@@ -451,6 +445,7 @@ export class Recording implements Recorder {
         break;
       case 'log':
         if (event.level === 'error') this.#threw(actor, position, event.message);
+        if (event.fields?.['clearsException']) this.#set(actor, position, { exception: undefined });
         if (event.fields?.['outcome'] !== undefined) {
           this.#mark('answer', event, position, event.message);
         }

@@ -45,6 +45,8 @@ interface NoticeOptions {
   readonly isPersistent?: boolean;
 }
 
+/** A notice stays for at least `min`, and a long one for as long as a reader needs. */
+const NOTICE_MS = { min: 4_500, perChar: 60, max: 15_000 };
 const THROTTLE_MS = 90;
 /** A live system's states are sampled about this often. */
 const LIVE_THROTTLE_MS = 250;
@@ -271,6 +273,9 @@ export class App {
       this.notify(refusal);
       return;
     }
+    // The current notice may say that a user's actor is down or paused.
+    const isRecovery = action.type === 'restart' || action.type === 'resume';
+    if (isRecovery && this.reader !== undefined) this.#status.classList.remove('shown');
     this.attempt(() => {
       const { simulated } = this;
       if (simulated?.isAtEnd === false) {
@@ -350,7 +355,9 @@ export class App {
     this.#status.classList.add('shown');
     window.clearTimeout(this.#statusTimer);
     if (isPersistent) return;
-    this.#statusTimer = window.setTimeout(() => this.#status.classList.remove('shown'), 4500);
+    const { min, perChar, max } = NOTICE_MS;
+    const shownMs = Math.min(max, Math.max(min, perChar * text.length));
+    this.#statusTimer = window.setTimeout(() => this.#status.classList.remove('shown'), shownMs);
   }
 
   attempt(run: () => void): void {

@@ -1,7 +1,7 @@
 /** Shows the problems of a user's system: the state of each check, a stuck run, an exception. */
 import type { CheckState } from '../model/system-controls.js';
 import type { App, View } from './app.js';
-import { button, h, setText } from './dom.js';
+import { h, oneShotButton, setText } from './dom.js';
 import { askSystem } from './system-actions.js';
 
 const WORDS: Readonly<Record<CheckState['status'], string>> = {
@@ -83,13 +83,15 @@ export function lettersView(cluster: HTMLElement): View {
   return {
     drawThrottled(app: App): void {
       const { selection, reader } = app;
-      const letters = (selection.type === 'actor' && reader?.lettersOf(selection.actor)) || [];
+      const actor = selection.type === 'actor' ? selection.actor : '';
+      const letters = (actor !== '' && reader?.lettersOf(actor)) || [];
       const key = JSON.stringify(letters);
       if (key === drawn) return;
       drawn = key;
       list.hidden = letters.length === 0;
       const rows = letters.map(({ id, text }) => {
-        const retry = button('retry', () => app.act(askSystem({ type: 'retry', letter: id })));
+        const request = askSystem({ type: 'retry', actor, letter: id });
+        const retry = oneShotButton('retry', () => app.act(request));
         return h('li', {}, retry, h('span', { title: text }, h('b', {}, 'Dead letter '), text));
       });
       list.replaceChildren(...rows);

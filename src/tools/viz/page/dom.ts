@@ -61,6 +61,15 @@ export function button(
   return h('button', { type: 'button', onclick, ...attributes }, label, hint);
 }
 
+/** Creates a button that another one replaces after a click. A double click counts as one click. */
+export function oneShotButton(label: string, onclick: () => void, more?: Attributes): HTMLElement {
+  const created = h('button', { type: 'button', ...more }, label);
+  created.addEventListener('click', ({ detail }) => {
+    if (detail <= 1) onclick();
+  });
+  return created;
+}
+
 export function byId<E extends HTMLElement = HTMLElement>(id: string): E {
   const element = document.getElementById(id);
   if (element === null) throw new Error(`the page has no #${id}`);

@@ -3,7 +3,7 @@ import { nextTimersText } from '../model/next-timers.js';
 import { abbreviate } from '../model/system-text.js';
 import type { Question } from '../model/user-choices.js';
 import type { App, View } from './app.js';
-import { button, h, setText } from './dom.js';
+import { h, oneShotButton, setText } from './dom.js';
 import { askSystem } from './system-actions.js';
 
 const OPTION_CHARS_SHOWN = 40;
@@ -27,7 +27,7 @@ export function promptView(transport: HTMLElement): View {
           // A second click must not answer a question that the user has not seen.
           if (simulated?.question === question) app.act(askSystem({ type: 'choose', option }));
         };
-        return button(abbreviate(label, OPTION_CHARS_SHOWN), choose, { class: 'primary' });
+        return oneShotButton(abbreviate(label, OPTION_CHARS_SHOWN), choose, { class: 'primary' });
       });
       options.replaceChildren(...buttons);
     },

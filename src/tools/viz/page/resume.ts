@@ -27,8 +27,8 @@ export interface SavedRun {
   readonly speed: number;
   /** False if the user has reloaded the page. */
   readonly isAfterEdit: boolean;
-  /** The fragment of the page's address. */
-  readonly hash: string;
+  /** The page's address. Its path differs from that of any other playground on the same port. */
+  readonly address: string;
 }
 
 /**
@@ -55,7 +55,7 @@ export function saveRunBeforeReload(app: App): void {
       speed,
     };
     const saved = cutShort?.session === session ? cutShort.saved : current;
-    sessionStorage.setItem(KEY, JSON.stringify({ ...saved, isAfterEdit, hash: location.hash }));
+    sessionStorage.setItem(KEY, JSON.stringify({ ...saved, isAfterEdit, address: location.href }));
   };
   window.addEventListener(BEFORE_RELOAD, () => {
     sessionStorage.setItem(EDITED, 'true');
@@ -72,7 +72,7 @@ export function savedRun(): SavedRun | undefined {
   const saved: SavedRun | undefined = text === null ? undefined : JSON.parse(text);
   // An edit can turn a Raft into a system, which cannot repeat the Raft's run.
   const isPossible = loadedSystem() === undefined || isSystemScenario(saved?.setup.scenario);
-  return isPossible && saved?.hash === location.hash ? saved : undefined;
+  return isPossible && saved?.address === location.href ? saved : undefined;
 }
 
 /** Whether a save has reloaded this tab. */
