@@ -2,21 +2,11 @@
  * The application's end of numbered calls (`calls/calls.ts`). It numbers the calls to each driver
  * that may be persistent, and repeats the pending ones, in order, after that driver's restart.
  */
-import { createHash, randomInt } from 'node:crypto';
-import type { AnyEventObject } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
-import type { Address, Envelope } from '../../../../actors/ports.js';
-import type { Endpoint } from '../../../runtime/host/endpoint.js';
-import { abortable } from '../../../runtime/support/aborted.js';
-import { eventDigestOf } from '../../../runtime/support/event-digest.js';
+import type { Address } from '../../../../actors/ports.js';
+import type { Endpoint, Waiter } from '../../../runtime/host/endpoint.js';
 import { setTimeout } from '../../../runtime/support/timers.js';
-import { withoutServer } from '../messaging/addresses.js';
-import {
-  CALLERS_PER_SLOT,
-  type CallKey,
-  TOKEN_LENGTH,
-  writeCallHeader,
-} from '../messaging/call-header.js';
+import { type CallKey, writeCallHeader } from '../messaging/call-header.js';
 import { encodeControl } from '../messaging/frames.js';
 import type { CallOptions } from '../options.js';
 
@@ -55,30 +45,28 @@ export class Caller {
   readonly #id: number;
   readonly #links = new Map<Address, CallLink>();
 
-  /** Only a server of a cluster has a slot. */
-  constructor(endpoint: Endpoint, slot = 0) {
-    this.#id = slot * CALLERS_PER_SLOT + randomInt(CALLERS_PER_SLOT);
+  /** See `CallNumbers.caller` for `id`. */
+  constructor(endpoint: Endpoint, id: number) {
+    this.#id = id;
     this.#endpoint = endpoint;
   }
 
-  async request(call: NumberedCall): Promise<Envelope> {
-    const { driver, to, payload, key, timeoutMs, signal } = call;
+  /** Sends a call, and returns its number. Pass that to `end` once the wait for it is over. */
+  start(call: NumberedCall, waiter: Waiter): number {
+    const { driver, to, payload, key, timeoutMs } = call;
     const link = getOrAdd(this.#links, driver, newLink);
     const number = link.next++;
     writeCallHeader(payload, { caller: this.#id, number, floor: link.floor }, key);
     if (!link.isProbing && driver.includes('@')) this.#probeSoon(driver, link);
     const request = { to, kind: 'custom', payload, timeoutMs } as const;
-    try {
-      return await abortable('the request', signal, () => {
-        return new Promise<Envelope>((resolve, reject) => {
-          const correlation = this.#endpoint.callRepeatably(request, { resolve, reject });
-          link.pending.set(number, { call, correlation });
-        });
-      });
-    } finally {
-      link.pending.delete(number);
-      while (link.floor < link.next && !link.pending.has(link.floor)) link.floor++;
-    }
+    link.pending.set(number, { call, correlation: this.#endpoint.callRepeatably(request, waiter) });
+    return number;
+  }
+
+  end(driver: Address, number: number): void {
+    const link = this.#links.get(driver) as CallLink;
+    link.pending.delete(number);
+    while (link.floor < link.next && !link.pending.has(link.floor)) link.floor++;
   }
 
   /** Sends the pending calls to a driver again. A call that has ended is never among them. */
@@ -110,15 +98,4 @@ export class Caller {
 
 function newLink(): CallLink {
   return { pending: new Map(), next: 1, floor: 1, isProbing: false };
-}
-
-/** Stored keys depend on this function, so its results must never change. */
-export function callKeyOf(
-  receiver: Address,
-  key: string,
-  call: { readonly method: string; readonly event: AnyEventObject },
-): CallKey {
-  const hash = createHash('sha256').update(`${withoutServer(receiver)}\n${key}`);
-  const token = hash.digest('base64url').slice(0, TOKEN_LENGTH);
-  return { token, digest: eventDigestOf([call.method, call.event]) };
 }

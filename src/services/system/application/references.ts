@@ -1,10 +1,12 @@
 /** The application's references to actors, families and members, and the calls that they make. */
+import { createHash, randomInt } from 'node:crypto';
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import { failureError } from '../../../runtime/host/failure.js';
-import { signalOf } from '../../../runtime/support/aborted.js';
+import { abortable, signalOf } from '../../../runtime/support/aborted.js';
 import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
+import { eventDigestOf } from '../../../runtime/support/event-digest.js';
 import { checkCallOptions } from '../../../runtime/support/misspelt.js';
 import { keyWithoutPersist } from '../calls/calls.js';
 import { familyCounts, filterOf, firstMembers } from '../families/member-search.js';
@@ -18,8 +20,14 @@ import {
   type SystemNames,
   senderAddress,
   serverOf,
+  withoutServer,
 } from '../messaging/addresses.js';
-import { headerBytesOf } from '../messaging/call-header.js';
+import {
+  CALLERS_PER_SLOT,
+  type CallKey,
+  headerBytesOf,
+  TOKEN_LENGTH,
+} from '../messaging/call-header.js';
 import { controlOf, encodeControl } from '../messaging/frames.js';
 import {
   assertEvent,
@@ -41,7 +49,7 @@ import type {
   RemoteRef,
   RunningSystem,
 } from '../options.js';
-import { Caller, callKeyOf, type NumberedCall } from './caller.js';
+import { Caller, type NumberedCall } from './caller.js';
 import { deadLetterCalls } from './dead-letter-calls.js';
 import type { ActorInspection } from './inspection.js';
 import type { SnapshotReader } from './snapshot-reader.js';
@@ -62,8 +70,8 @@ export interface CalledDriver {
 export interface ReferenceOptions {
   /** Whether the system has the address of this other server. */
   readonly isPeer?: (server: string) => boolean;
-  /** The slot of a cluster's server. */
-  readonly slot?: number;
+  /** A server of a cluster has its own, which also repeats calls after a failover. */
+  readonly caller?: Caller;
   /** Throws while a cluster is short of memory or disk space. */
   readonly assertCapacity?: () => void;
 }
@@ -81,9 +89,9 @@ export class References {
     endpoint: Endpoint,
     names: SystemNames,
     placements: ReadonlyMap<Address, CalledDriver>,
-    { isPeer = () => false, slot, assertCapacity }: ReferenceOptions,
+    { isPeer = () => false, caller, assertCapacity }: ReferenceOptions,
   ) {
-    this.caller = new Caller(endpoint, slot);
+    this.caller = caller ?? new Caller(endpoint, randomInt(CALLERS_PER_SLOT));
     this.#assertCapacity = assertCapacity;
     this.#endpoint = endpoint;
     this.#names = names;
@@ -239,10 +247,15 @@ export class References {
     } catch (error) {
       throw withReason(error as Error, 'full');
     }
+    let number = 0;
+    const start = () =>
+      new Promise<Envelope>((resolve, reject) => {
+        number = this.caller.start(call, { resolve, reject });
+      });
     try {
       this.#assertReachable(driver);
       envelope = await (isNumbered
-        ? this.caller.request(call)
+        ? abortable('the request', signal, start)
         : this.#endpoint.request({ to, kind, payload, timeoutMs, signal }));
     } catch (error) {
       const { code, message, cause } = error as ConclaveError;
@@ -251,6 +264,8 @@ export class References {
         .replace("'custom'", () => `'${event.type}'`)
         .replace(`'${to}'`, () => `'${name}'`);
       throw withReason(new ConclaveError(code, named, cause ? { cause } : {}), 'unanswered');
+    } finally {
+      if (number > 0) this.caller.end(driver, number);
     }
     const reply = checkedReply(decodeMessage(envelope.payload), name, event, call);
     const from = senderAddress(envelope, routeOf(envelope.payload));
@@ -298,6 +313,17 @@ function checkedCall(
   const timeoutMs = timeoutOf(method, options);
   const signal = signalOf(options);
   return { timeoutMs, signal, isStrict: strict, mayCreate: create, idempotencyKey };
+}
+
+/** Stored keys depend on this function, so its results must never change. */
+function callKeyOf(
+  receiver: Address,
+  key: string,
+  call: { readonly method: string; readonly event: AnyEventObject },
+): CallKey {
+  const hash = createHash('sha256').update(`${withoutServer(receiver)}\n${key}`);
+  const token = hash.digest('base64url').slice(0, TOKEN_LENGTH);
+  return { token, digest: eventDigestOf([call.method, call.event]) };
 }
 
 function isKey(key: unknown): boolean {

@@ -14,10 +14,12 @@ import { checkedClose, DEFAULT_DRAIN } from '../application/application.js';
 import { type BackupLimits, Backups } from '../application/backup.js';
 import type { ActorHealth, SystemHealth } from '../application/health.js';
 import { reportedError } from '../application/inspection.js';
+import type { References } from '../application/references.js';
 import { REAL_CLOCK } from '../application/snapshot-reader.js';
 import type { CloseOptions, RunningSystem } from '../options.js';
 import type { Command } from './calls/messages.js';
 import { RemoteApplication } from './calls/remote-application.js';
+import { remoteReferences } from './calls/remote-references.js';
 import { ClusterServer, type ServerEvent } from './server.js';
 import { StorePorts } from './store-ports.js';
 import { checkRows, writeBackup } from './stored-rows.js';
@@ -45,6 +47,7 @@ export class ClusterSystem {
   readonly #backups: Backups;
   #ports!: StorePorts;
   #application!: RemoteApplication;
+  #references!: References;
   #server: ClusterServer | undefined;
   /** The drivers that were loaded last. */
   #drivers: ThreadDrivers | undefined;
@@ -105,13 +108,9 @@ export class ClusterSystem {
     const ports = this.#ports;
     const slot = registered.slots.indexOf(this.#name);
     const link = () => server.link;
-    this.#application = new RemoteApplication({
-      definition,
-      loop: ports.loop,
-      slot,
-      link,
-      assertCapacity,
-    });
+    const remote = { definition, loop: ports.loop, slot, link };
+    this.#application = new RemoteApplication(remote);
+    this.#references = remoteReferences(this.#application, remote, assertCapacity);
     const server: ClusterServer = new ClusterServer(
       { name: this.#name, version, registered },
       {
@@ -153,10 +152,10 @@ export class ClusterSystem {
   }
 
   async #leave(server: ClusterServer): Promise<void> {
-    const { references, endpoint } = this.#application;
+    const { endpoint } = this.#application;
     const { drainMs = DEFAULT_DRAIN.ms } = this.#closeOptions;
     const closed = new ConclaveError('CLOSED', 'the system is closed');
-    references.closed = closed;
+    this.#references.closed = closed;
     const backupsEnded = this.#backups.close();
     await new Promise<void>((done) => server.leave(this.#closeOptions, done));
     await until(() => endpoint.openCount === 0, drainMs);
@@ -175,7 +174,7 @@ export class ClusterSystem {
       await store.close();
     };
     return {
-      ...this.#application.references.all(),
+      ...this.#references.all(),
       health: () => this.#health(),
       backup: (destination, options) => this.#backups.take(destination, options),
       admin: (options = {}) => store.admin(options),
@@ -198,7 +197,7 @@ export class ClusterSystem {
 
   #command(command: Command, options: Abortable | undefined): Promise<void> {
     return abortableCall(command.type, options, () => {
-      const { closed } = this.#application.references;
+      const { closed } = this.#references;
       const { promise, resolve, reject } = Promise.withResolvers<void>();
       if (closed !== undefined) throw closed;
       const cancel = (this.#server as ClusterServer).link.command(command, resolve, reject);
