@@ -20,6 +20,7 @@ import { pageBenchmark } from './page.js';
 import { pipeline } from './pipeline.js';
 import { reads } from './reads.js';
 import { recovery } from './recovery.js';
+import { replicatedBenchmark } from './replicated.js';
 import { restart } from './restart.js';
 import { scaling } from './scaling.js';
 import { scriptsBenchmark } from './scripts.js';
@@ -47,6 +48,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   storeBenchmark,
   durableBenchmark,
   familiesBenchmark,
+  replicatedBenchmark,
   amplification,
   recovery,
   restart,

@@ -1,124 +1,29 @@
 /** Subscription billing stays exact while its server is stopped and killed under load. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import type { Test } from 'tap';
-import { stream } from '../../../src/runtime/random/prng.js';
 import { scaledTest, seedCount } from '../../repeats.js';
-import { until } from '../../until.js';
+import { checkBilling, startProvider, startServer } from './billing.js';
 
-const SERVER = fileURLToPath(new URL('../../fixtures/billing-server.js', import.meta.url));
-const WALLETS = ['ann', 'bob', 'cy'];
-const CLIENTS = 12;
 const STOPS = seedCount({ system: 4, extended: 40 });
-const random = stream(1, 'billing');
-const below = (count: number) => random.uint32() % count;
-
-interface Charge {
-  readonly invoice: string;
-  readonly cents: number;
-  readonly result: string;
-}
-
-/** It is slow, declines some cards, and may charge a card and still answer with an error. */
-async function startProvider(t: Test) {
-  const charges = new Map<string, Charge>();
-  const provider = { charges, url: '', onCharge: () => {} };
-  const server = createServer(async (request, response) => {
-    const key = request.headers['idempotency-key'] as string;
-    const [, invoice = '', cents] = (request.url as string).split('/');
-    const isNew = !charges.has(key);
-    const result = below(5) === 0 ? 'declined' : 'paid';
-    if (isNew) charges.set(key, { invoice, cents: Number(cents), result });
-    if (isNew) provider.onCharge();
-    await sleep(below(30));
-    response.writeHead(isNew && below(4) === 0 ? 504 : 200).end(charges.get(key)?.result);
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => void server.close().closeAllConnections());
-  provider.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return provider;
-}
-
-async function startServer(dataDir: string, provider: string) {
-  const env = { ...process.env, PROVIDER: provider };
-  const stdio = ['ignore', 'pipe', 'inherit'] as const;
-  const child = spawn(process.execPath, [SERVER, JSON.stringify({ dataDir })], {
-    env,
-    stdio: [...stdio],
-  });
-  const exited = once(child, 'exit');
-  const [line] = await once(child.stdout, 'data');
-  return { child, exited, url: String(line).trim() };
-}
 
 scaledTest(
   'billing: no invoice is charged twice or stays open, and wallets are exact',
   async (t) => {
-    const provider = await startProvider(t);
-    const dataDir = join(t.testdir(), 'data');
-    let server = startServer(dataDir, provider.url);
+    const provider = await startProvider(t, '127.0.0.1');
+    const options = { dataDir: join(t.testdir(), 'data') };
+    let server = Promise.resolve(startServer(provider, options));
     t.teardown(async () => void (await server).child.kill('SIGKILL'));
-
-    /** Repeats a request with its key until it has an answer. It also ignores some answers. */
-    const request = async (path: string, key = ''): Promise<unknown> => {
-      for (;;) {
-        const headers = key === '' ? {} : { 'idempotency-key': key };
-        const answer = await fetch((await server).url + path, { method: 'POST', headers })
-          .then(async (it) => ({ status: it.status, text: await it.text() }))
-          .catch(() => undefined);
-        if (answer?.status === 400) throw new Error(`${path}: ${answer.text}`);
-        if (answer?.status === 200 && below(8) > 0) return JSON.parse(answer.text);
-      }
-    };
-
-    const credits = Object.fromEntries(WALLETS.map((it) => [it, 0]));
-    const invoices = new Map<string, { wallet: string; cents: number; result: unknown }>();
-    let isLoaded = true;
-    const clients = Array.from({ length: CLIENTS }, async (_, client) => {
-      for (let count = 0; isLoaded; count++) {
-        const id = `${client}-${count}`;
-        const wallet = WALLETS[below(WALLETS.length)] as string;
-        const credit = 1 + below(500);
-        await request(`/credit/${wallet}/${credit}`, `credit ${id}`);
-        (credits[wallet] as number) += credit;
-        const cents = 1 + below(600);
-        const result = await request(`/issue/${id}/${cents}/${wallet}`, `issue ${id}`);
-        invoices.set(id, { wallet, cents, result });
-      }
+    await checkBilling(t, {
+      provider,
+      urlOf: async () => (await server).url,
+      async disturb(payment) {
+        for (let stop = 0; stop < STOPS; stop++) {
+          const { child, exited, url } = await server;
+          await url;
+          await payment();
+          child.kill(stop % 3 === 2 ? 'SIGTERM' : 'SIGKILL');
+          server = exited.then(() => startServer(provider, options));
+        }
+      },
     });
-
-    // Each stop is aimed at a payment that the provider has made, and has not answered yet.
-    for (let stop = 0; stop < STOPS; stop++) {
-      const { child, exited } = await server;
-      let left = 10 + below(20);
-      await new Promise<void>((resolve) => {
-        provider.onCharge = () => --left === 0 && resolve();
-      });
-      child.kill(stop % 3 === 2 ? 'SIGTERM' : 'SIGKILL');
-      server = exited.then(() => startServer(dataDir, provider.url));
-    }
-    isLoaded = false;
-    await Promise.all(clients);
-
-    const charges = [...provider.charges.values()];
-    const byInvoice = new Map(charges.map((it) => [it.invoice, it]));
-    t.same([charges.length, byInvoice.size], [invoices.size, invoices.size], 'one charge each');
-    const balances = { ...credits };
-    for (const [id, { wallet, cents, result }] of invoices) {
-      const charge = byInvoice.get(id) as Charge;
-      if (result !== charge.result)
-        t.fail(`${id} was ${charge.result}, but its client got ${result}`);
-      if (result === 'paid') (balances[wallet] as number) -= cents - charge.cents;
-    }
-    await until(async () => Object(await request('/status')).waiting === 0);
-    const paid = charges.filter(({ result }) => result === 'paid').length;
-    const states = { paid, declined: invoices.size - paid };
-    t.has(await request('/status'), { invoices: { total: invoices.size, states }, letters: [] });
-    for (const name of WALLETS) t.equal(await request(`/wallet/${name}`), balances[name], name);
   },
 );

@@ -44,7 +44,7 @@ export class Machines {
     this.#main = main;
     const authority = new Authority(join(this.#folder, 'ca'));
     for (const name of this.#names) {
-      authority.issue(join(this.#folder, `certs-${name}`), { names: `DNS:${name}.test` });
+      authority.issue(this.certsOf(name), { names: `DNS:${name}.test` });
       configure(`ip netns add ${name}
         ip link add name to-${name} type veth peer name wire netns ${name}
         ip address add ${subnetOf(name)}.1/24 dev to-${name}; ip link set to-${name} up
@@ -88,6 +88,10 @@ export class Machines {
     return join(this.#folder, name);
   }
 
+  certsOf(name: Name): string {
+    return join(this.#folder, `certs-${name}`);
+  }
+
   /** Creates the `certs` folder of a remote client. */
   async appCertificates(): Promise<string> {
     const folder = join(this.#folder, 'app');
@@ -99,7 +103,7 @@ export class Machines {
     const path = (file: string): string => join(this.#folder, file);
     const redis = ['--host', '0.0.0.0', '--password-file', path('password')];
     const words = [
-      ...['--join', 'a.test,b.test,c.test', '--name', name, '--certs', path(`certs-${name}`)],
+      ...['--join', 'a.test,b.test,c.test', '--name', name, '--certs', this.certsOf(name)],
       // Only the Redis server has a password.
       ...(this.#words.includes('--store') ? [] : redis),
       ...(name === 'd' ? ['--advertise', 'd.test'] : []),

@@ -1,0 +1,198 @@
+/**
+ * Measures a system on three processes, with callers in each: its rate, compared with durable
+ * statecharts on three processes, and the gap in its calls after SIGKILL of the active server.
+ */
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
+import { durationOption } from './framework/options.js';
+import { summarise } from './framework/statistics.js';
+import type { OrderCommand, OrderReport, OrderServerSetup } from './peers/order-server.js';
+import { freePorts, Sandbox, stop } from './systems/sandbox.js';
+
+const SERVER = fileURLToPath(new URL('./peers/order-server.js', import.meta.url));
+const NAMES = { system: 'replicated actors', durable: 'durable statecharts' } as const;
+const SERVERS = ['a', 'b', 'c'];
+const CALLERS_PER_SERVER = 85;
+/** The systems take turns, so that a change in the machine's speed affects both. */
+const ROUNDS = 5;
+const WARM_UP_ROUNDS = 2;
+/** The load lasts this long before a kill, and after it. */
+const LOAD_MS = 2_000;
+
+const caseOf = (count: number): string => `${count.toLocaleString('en-US')} members`;
+
+class Cluster {
+  readonly kind: OrderServerSetup['kind'];
+  readonly #sandbox: Sandbox;
+  readonly #setups: readonly OrderServerSetup[];
+  readonly #children: ChildProcess[];
+  count = 0;
+
+  static async start(sandbox: Sandbox, kind: OrderServerSetup['kind']): Promise<Cluster> {
+    const ports = await freePorts(SERVERS.length);
+    const join = ports.map((port) => `127.0.0.1:${port}`);
+    const setups = SERVERS.map((name, at) => {
+      const options = { dataDir: sandbox.directory(), join, peerPort: ports[at] as number, name };
+      return { kind, options, callers: CALLERS_PER_SERVER };
+    });
+    return new Cluster(sandbox, kind, setups);
+  }
+
+  private constructor(sandbox: Sandbox, kind: Cluster['kind'], setups: OrderServerSetup[]) {
+    this.kind = kind;
+    this.#sandbox = sandbox;
+    this.#setups = setups;
+    this.#children = setups.map((it) => this.#spawn(it));
+  }
+
+  async growTo(count: number): Promise<void> {
+    const edge = (at: number) =>
+      this.count + Math.round((at * (count - this.count)) / SERVERS.length);
+    await Promise.all(
+      this.#children.map((it, at) => ask(it, { type: 'create', from: edge(at), to: edge(at + 1) })),
+    );
+    this.count = count;
+  }
+
+  async round(ms: number, seed: number) {
+    const startMs = performance.now();
+    await this.#askAll({ type: 'start', count: this.count, seed });
+    await sleep(ms);
+    const reports = await this.#askAll({ type: 'stop' });
+    const total = (field: 'calls' | 'cpuSeconds') =>
+      reports.reduce((sum, it) => sum + it[field], 0);
+    const seconds = (performance.now() - startMs) / 1000;
+    return { calls: total('calls'), cpuSeconds: total('cpuSeconds'), seconds };
+  }
+
+  /** Kills the active server under load, and starts it again. Returns the longer gap of the two. */
+  async failOver(seed: number): Promise<number> {
+    await this.#askAll({ type: 'start', count: this.count, seed });
+    await sleep(LOAD_MS);
+    const active = (await this.#askAll({ type: 'status' })).findIndex((it) => it.isActive);
+    const survivors = this.#children.toSpliced(active, 1);
+    await stop(this.#children[active] as ChildProcess, 'SIGKILL');
+    await sleep(LOAD_MS);
+    const reports = await Promise.all(survivors.map((it) => ask(it, { type: 'stop' })));
+    this.#children[active] = this.#spawn(this.#setups[active] as OrderServerSetup);
+    await this.#askAll({ type: 'status' });
+    return Math.max(...reports.map(({ gapMs }) => gapMs));
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#children.map((it) => stop(it, 'SIGKILL')));
+  }
+
+  #spawn(setup: OrderServerSetup): ChildProcess {
+    return this.#sandbox.spawn([process.execPath, SERVER, JSON.stringify(setup)], true);
+  }
+
+  #askAll(command: OrderCommand): Promise<OrderReport[]> {
+    return Promise.all(this.#children.map((it) => ask(it, command)));
+  }
+}
+
+async function ask(child: ChildProcess, command: OrderCommand): Promise<OrderReport> {
+  const done = new AbortController();
+  child.send(command);
+  const answered = once(child, 'message', done);
+  const exited = once(child, 'exit', done).then(([code, signal]) => {
+    throw new Error(`a server exited with ${code ?? signal} during '${command.type}'`);
+  });
+  const [report] = await Promise.race([answered, exited]).finally(() => done.abort());
+  return report as OrderReport;
+}
+
+async function measureRates(clusters: readonly Cluster[], context: RunContext): Promise<Row[]> {
+  const ms = (1000 * context.option('duration')) / (clusters.length * (WARM_UP_ROUNDS + ROUNDS));
+  const results = clusters.map((it) => ({
+    it,
+    rounds: [] as Awaited<ReturnType<Cluster['round']>>[],
+  }));
+  for (let round = 1 - WARM_UP_ROUNDS; round <= ROUNDS; round++) {
+    context.progress(round < 1 ? 'warm-up' : `round ${round} of ${ROUNDS}`);
+    for (const { it: cluster, rounds } of results) {
+      const result = await cluster.round(ms, context.seed + WARM_UP_ROUNDS + round);
+      if (round >= 1) rounds.push(result);
+    }
+  }
+  return results.flatMap(({ it: { kind, count }, rounds }) => {
+    const total = (field: keyof (typeof rounds)[0]) =>
+      rounds.reduce((sum, it) => sum + it[field], 0);
+    const row = (name: string, unit: string, time: 'seconds' | 'cpuSeconds'): Row => ({
+      name,
+      unit,
+      value: total('calls') / total(time),
+      samples: rounds.map((it) => it.calls / it[time]),
+      cell: { case: caseOf(count), column: '', group: NAMES[kind] },
+    });
+    const name = NAMES[kind];
+    return [row(name, 'calls/s', 'seconds'), row(`${name}, CPU`, 'calls/CPU s', 'cpuSeconds')];
+  });
+}
+
+async function measureGaps(cluster: Cluster, context: RunContext): Promise<Row[]> {
+  const samples: number[] = [];
+  while (samples.length < context.option('kills')) {
+    context.progress(`kill ${samples.length + 1}, ${caseOf(cluster.count)}`);
+    samples.push(await cluster.failOver(context.seed + samples.length));
+  }
+  const { median, max } = summarise(samples);
+  const name = `SIGKILL, ${caseOf(cluster.count)}`;
+  return [
+    { ...cellRow(name, 'gap', 'ms', median), samples, pooled: 'median' },
+    { ...cellRow(name, 'longest gap', 'ms', max), pooled: 'max' },
+  ];
+}
+
+export const replicatedBenchmark: Benchmark = {
+  name: 'replicated',
+  description: 'a system of actors on three processes: rate, and the gap after SIGKILL',
+  options: [
+    { ...durationOption(21, 2), description: 'time for comparing the rates' },
+    {
+      name: 'members',
+      unit: 'members',
+      value: 100_000,
+      quick: 5_000,
+      range: [100, 500_000],
+      description: 'size of the larger family; the rates use 10% of it',
+    },
+    { name: 'kills', unit: 'kills', value: 3, quick: 1, description: 'kills for each size' },
+  ],
+  runs: { full: 3, quick: 1 },
+  warmUp: false,
+  rivalries: [
+    {
+      ours: NAMES.system,
+      rivals: [NAMES.durable],
+      better: { 'calls/s': 'higher', 'calls/CPU s': 'higher' },
+    },
+  ],
+  comparisons: [{ of: `${NAMES.system}, CPU`, to: `${NAMES.durable}, CPU`, atLeast: 1.1 }],
+  notes: () => [
+    `Each server has ${CALLERS_PER_SERVER} callers, and every second call changes its member. ` +
+      'CPU time is that of all three processes. A gap is the longest time in which a surviving ' +
+      'server has completed no call.',
+  ],
+  run: (context) => {
+    return Sandbox.run(context.signal, async (sandbox) => {
+      const large = context.option('members');
+      const clusters: Cluster[] = [];
+      for (const kind of ['system', 'durable'] as const) {
+        context.progress(`starting ${NAMES[kind]}`);
+        clusters.push(await Cluster.start(sandbox, kind));
+        await clusters.at(-1)?.growTo(Math.ceil(large / 10));
+      }
+      const [system, durable] = clusters as [Cluster, Cluster];
+      const rates = await measureRates(clusters, context);
+      await durable.close();
+      const smallGaps = await measureGaps(system, context);
+      await system.growTo(large);
+      return [...rates, ...smallGaps, ...(await measureGaps(system, context))];
+    });
+  },
+};
