@@ -258,6 +258,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   /** Returns a function to call after each step. It returns true when the time is used up. */
   turnLimit(since = this.stepTime()): () => boolean {
+    if (this.host.isOnProbation?.()) return () => true;
     let steps = 0;
     return () => {
       const isRead = ++steps < STEPS_PER_CLOCK_READ || steps % STEPS_PER_CLOCK_READ === 0;

@@ -108,6 +108,8 @@ export interface MachineHost extends StepperHost {
   isClosing(): boolean;
   /** Whether the server of a cluster is handing over, so that no promise may start. */
   isHandingOver?(): boolean;
+  /** Whether each step must be a turn of its own; see `cluster/probation.ts`. */
+  isOnProbation?(): boolean;
   /** Whether `close` waits for the running promises. Called only while there are some. */
   finishesPromises?(): boolean;
   /** Called once the states that the start has migrated are on disk. */

@@ -45,7 +45,7 @@ export class ClusterSystem {
   readonly #parts: ModuleParts;
   readonly #name: string;
   readonly #backups: Backups;
-  #ports!: StorePorts;
+  #ports: StorePorts | undefined;
   #application!: RemoteApplication;
   #references!: References;
   #server: ClusterServer | undefined;
@@ -82,7 +82,7 @@ export class ClusterSystem {
     }
     await ports.survey();
     if (this.#leaving !== undefined) throw new ConclaveError('CLOSED', 'the start was aborted');
-    const server = this.#serve(registered, () => capacity.assert());
+    const server = this.#serve(ports, registered, () => capacity.assert());
     const isUp = () => server.link.health !== undefined && this.#drivers !== undefined;
     const isOver = () => isUp() || (this.#failure ?? this.#leaving) !== undefined;
     while (!(await until(isOver, QUIET_MS))) {
@@ -99,13 +99,12 @@ export class ClusterSystem {
 
   /** Hands the actors over, and ends the application's calls. Idempotent. */
   leave(): Promise<void> {
-    this.#leaving ??= this.#server === undefined ? Promise.resolve() : this.#leave(this.#server);
+    this.#leaving ??= this.#leave(this.#server).finally(() => this.#ports?.close());
     return this.#leaving;
   }
 
-  #serve(registered: TableState, assertCapacity: () => void): ClusterServer {
+  #serve(ports: StorePorts, registered: TableState, assertCapacity: () => void): ClusterServer {
     const { definition, version } = this.#parts;
-    const ports = this.#ports;
     const slot = registered.slots.indexOf(this.#name);
     const link = () => server.link;
     const remote = { definition, loop: ports.loop, slot, link };
@@ -151,7 +150,8 @@ export class ClusterSystem {
     }
   }
 
-  async #leave(server: ClusterServer): Promise<void> {
+  async #leave(server: ClusterServer | undefined): Promise<void> {
+    if (server === undefined) return;
     const { endpoint } = this.#application;
     const { drainMs = DEFAULT_DRAIN.ms } = this.#closeOptions;
     const closed = new ConclaveError('CLOSED', 'the system is closed');
@@ -160,7 +160,6 @@ export class ClusterSystem {
     await new Promise<void>((done) => server.leave(this.#closeOptions, done));
     await until(() => endpoint.openCount === 0, drainMs);
     await until(() => !server.isPeerLeaving, PEER_HANDOVER_MS);
-    this.#ports.server = undefined;
     server.close(closed);
     endpoint.close();
     await backupsEnded;
@@ -242,7 +241,7 @@ export class ClusterSystem {
       );
     };
     setTimer();
-    const cancel = this.#ports.table.readRows(null, resolve, setTimer);
+    const cancel = (this.#ports as StorePorts).table.readRows(null, resolve, setTimer);
     return abortable('the backup', signal, () => promise).finally(() => {
       cancelTimer();
       cancel();

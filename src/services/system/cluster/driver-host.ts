@@ -42,6 +42,7 @@ export function clusterHost<Host extends MachineHost>(
     ...(spec.persist && { table: tablePort(link) }),
     isClosing: () => invokes.isLeaseOver || host.isClosing(),
     isHandingOver: () => cells[TENURE_CELLS.isHandingOver] === 1,
+    isOnProbation: () => cells[TENURE_CELLS.isOnProbation] === 1,
     invoke: (name, invoke, listener) => {
       const start = (settle: typeof listener.settle): RunningInvoke => {
         return host.invoke(name, invoke, { send: listener.send, settle });

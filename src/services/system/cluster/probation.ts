@@ -3,8 +3,10 @@
  *
  * An epoch is _stable_ once its drivers have had time to repeat the unfinished work. If a server
  * vanishes before that, its successor is on _probation_: it runs one step at a time, and commits
- * the name of each step before it runs. If that server vanishes too, the table names the _fatal
- * step_, and the next server makes it throw instead of running it.
+ * the name of each step before it runs, together with the writes of the earlier steps. If that
+ * server vanishes too, its last step is the _suspect_. A kill can hit any step, so the suspect gets
+ * one more try. If it ends that server too, it is the _fatal step_, and the next server makes it
+ * throw instead of running it.
  */
 import { Fifo } from '../../../../actors/fifo.js';
 import type { EventLoop } from '../../../runtime/support/event-loop.js';
@@ -52,6 +54,7 @@ export class Probation {
     this.#hasStepped = true;
     if (step.name === this.#fatalStep) {
       this.#fatalStep = null;
+      this.#tenure.note({ suspectStep: null });
       step.decide('fatal');
     } else if (this.#tenure.cells[TENURE_CELLS.isOnProbation] === 0) step.decide('run');
     else {
@@ -63,7 +66,9 @@ export class Probation {
   /** Called when the step has returned, or its thread has ended. */
   leave(step: WaitingStep): void {
     step.hasLeft = true;
-    if (this.#running === step) this.#next();
+    if (this.#running !== step) return;
+    if (step.name === this.#tenure.claimed.suspectStep) this.#tenure.note({ suspectStep: null });
+    this.#next();
   }
 
   /** Lets all steps run freely. */

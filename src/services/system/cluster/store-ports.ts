@@ -1,5 +1,6 @@
 /** The ports of a `ClusterServer` that its store provides: the table, and the other servers. */
 import { serverOf as serverOfNode } from '../../../../machines/topology/layout.js';
+import type { Timer } from '../../../runtime/support/event-loop.js';
 import type { Store } from '../../../store/store.js';
 import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import { serverOf } from '../messaging/addresses.js';
@@ -23,6 +24,7 @@ export class StorePorts implements Omit<ServerPorts, 'loadDrivers' | 'report'> {
   readonly #topology: ShardedTopology;
   #leader: { readonly node: string; readonly term: number } | undefined;
   #transferAtMs = 0;
+  readonly #timer: Timer;
 
   constructor(store: Store<ShardedTopology>) {
     const { topology, replicas } = store;
@@ -47,8 +49,12 @@ export class StorePorts implements Omit<ServerPorts, 'loadDrivers' | 'report'> {
       this.server?.receive(serverOf(from).slice(1), payload);
     endpoint.onNotice((notice) => notice.type === 'elected' && this.#elected(notice));
     replicas.events.on('reachable', () => this.server?.reconsider());
-    const timer = this.loop.every(SURVEY_MS, () => void this.survey());
-    store.onClose({ afterHandOver: () => void this.loop.cancel(timer) });
+    this.#timer = this.loop.every(SURVEY_MS, () => void this.survey());
+  }
+
+  close(): void {
+    this.server = undefined;
+    this.loop.cancel(this.#timer);
   }
 
   readonly servers: ServerPorts['servers'] = () => {

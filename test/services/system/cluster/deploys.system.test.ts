@@ -88,7 +88,7 @@ test('a directory becomes a cluster, which deploys without a failed call', async
   await active.close();
   const refused = cluster.start(active.name, 'unfit');
   await t.rejects(refused.started(), { code: 'ACTOR_FAILED', message: /state 'open' was removed/ });
-  await refused.kill();
+  await refused.exit();
   const upgraded = await cluster.start(active.name, 'v2').started();
   t.equal(await stateOfOld(upgraded), 'open', 'one server of three does not take over');
   await startPaying(upgraded);

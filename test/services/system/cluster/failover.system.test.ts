@@ -236,7 +236,7 @@ repeatTest('a message whose step ends the process becomes a dead letter', async 
     return letters.length > 0;
   });
   t.match(letters, [/'die' has ended the process of an active server/]);
-  t.ok(deaths <= 3, `${deaths} servers have died`);
+  t.ok(deaths <= 4, `${deaths} servers have died`);
   deaths = -1;
 });
 

@@ -22,6 +22,7 @@ const starting = startSystem({
 });
 starting.catch(() => {});
 process.on('message', ({ id, code, argument }) => {
+  if (id === undefined) return process.channel.unref();
   starting
     .then((system) => eval(code)({ system, notes, FOREVER: { timeoutMs: Infinity } }, argument))
     .then((result) => process.send({ id, result }), (error) => process.send({ id, error: failure(error) }));
@@ -80,7 +81,13 @@ export class Server {
 
   async close(): Promise<void> {
     await this.run(({ system }) => system.close());
-    await this.kill();
+    await this.exit();
+  }
+
+  /** Waits until the process has ended by itself. */
+  async exit(): Promise<void> {
+    this.child.send('exit');
+    await this.exited;
   }
 }
 

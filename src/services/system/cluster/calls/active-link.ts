@@ -59,6 +59,7 @@ export class ActiveLink {
   #session: Session | undefined;
   readonly #requests = new Map<number, PendingRequest>();
   #requestCount = 0;
+  #closeReason: Error | undefined;
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
@@ -73,7 +74,7 @@ export class ActiveLink {
 
   /** Switches to a newer active server. Pass its relay if it is this server. */
   follow(active: ActiveServer, relay?: Relay): void {
-    if (active.epoch <= (this.active?.epoch ?? 0)) return;
+    if (this.#closeReason || active.epoch <= (this.active?.epoch ?? 0)) return;
     this.active = active;
     this.#open(relay);
   }
@@ -114,7 +115,7 @@ export class ActiveLink {
   close(reason: Error): void {
     this.#session?.stream?.close();
     this.#session = undefined;
-    this.active = this.active && { ...this.active, epoch: Infinity };
+    this.#closeReason = reason;
     for (const { asker } of [...this.#requests.values()]) asker.fail(reason);
     this.#requests.clear();
   }
@@ -147,7 +148,8 @@ export class ActiveLink {
     const request = { ...given, isSent: false };
     const { id } = request.message;
     this.#requests.set(id, request);
-    this.#send(request);
+    if (this.#closeReason === undefined) this.#send(request);
+    else request.asker.fail(this.#closeReason);
     return () => {
       if (this.#requests.delete(id)) this.#session?.send({ type: 'withdraw', id });
     };
@@ -169,15 +171,11 @@ export class ActiveLink {
       return;
     }
     // A subscription may have missed steps, so it continues from the current snapshot.
-    if (this.#hasMissedSteps(request) && message.type === 'question') {
+    if (message.type === 'question' && message.question.type === 'watch') {
       const question = { ...message.question, type: 'read' } as Question;
       request.message = { ...message, question };
     }
     this.#send(request);
-  }
-
-  #hasMissedSteps({ message, isSent }: PendingRequest): boolean {
-    return isSent && message.type === 'question' && message.question.type === 'watch';
   }
 
   #handle(session: Session, message: FromActive): void {

@@ -1,4 +1,5 @@
 /** A server's requests to the replicated table. */
+import { ByteReader } from '../../../../../actors/codec/bytes.js';
 import { getOrAdd } from '../../../../../actors/get-or-add.js';
 import type { Address } from '../../../../../actors/ports.js';
 import type { EventLoop } from '../../../../runtime/support/event-loop.js';
@@ -41,15 +42,21 @@ export class TableClient {
   /** Reads the rows of one driver, or of all, as they were at one moment after this call. */
   readRows(driver: Address | null, done: (rows: TableRows) => void, onPage?: () => void): Cancel {
     let cancel: Cancel;
-    const read = (reader: number, page: number, rows: TableRows): void => {
+    const read = (reader: number, page: number, rows: TableRows, firstMoment?: string): void => {
       cancel = this.request('read', encodeJson({ reader, page, driver }), (result) => {
-        for (const [name, section] of sectionsIn(result.subarray(1))) {
+        const fields = new ByteReader(result);
+        const kind = fields.u8();
+        const moment = fields.text();
+        onPage?.();
+        if (kind === PAGE.lost || moment !== (firstMoment ?? moment)) {
+          begin();
+          return;
+        }
+        for (const [name, section] of sectionsIn(fields.rest())) {
           getOrAdd(rows, name, () => []).push(new Uint8Array(section));
         }
-        onPage?.();
-        if (result[0] === PAGE.last) done(rows);
-        else if (result[0] === PAGE.more) read(reader, page + 1, rows);
-        else begin();
+        if (kind === PAGE.last) done(rows);
+        else read(reader, page + 1, rows, moment);
       });
     };
     const begin = (): void => read(randomId(this.#loop), 0, new Map());

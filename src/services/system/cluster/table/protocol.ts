@@ -6,7 +6,7 @@
  *                COMMIT | epoch | sequence | 1 if it ends a write | a `Note` as JSON | bytes
  *     write      sections, which one or more commits carry
  *     section    name of a driver | size | per row: length | record of `storage/rows.ts`
- *     page       `PAGE` | sections
+ *     page       `PAGE` | the epoch and the sequence of its view, as a text | sections
  *     snapshot   `TableState` as JSON | the bytes of an unfinished write | sections
  *
  * Numbers are doubles. Texts and bytes follow their length, which has four bytes.
@@ -41,10 +41,11 @@ export interface TableState extends TableProgress {
   readonly claim: number;
   /** Whether the callbacks of all earlier epochs had ended at the last claim or release. */
   readonly isQuiet: boolean;
-  /** See `probation.ts` for these four. */
+  /** See `probation.ts` for these five. */
   readonly isStable: boolean;
   readonly isOnProbation: boolean;
   readonly step: string | null;
+  readonly suspectStep: string | null;
   readonly fatalStep: string | null;
   /** The name of the server in each slot. */
   readonly slots: readonly string[];
@@ -60,6 +61,7 @@ export const EMPTY_STATE: TableState = {
   isStable: false,
   isOnProbation: false,
   step: null,
+  suspectStep: null,
   fatalStep: null,
   slots: [''],
 };
@@ -78,7 +80,7 @@ export type Control =
   | { readonly type: 'release'; readonly epoch: number; readonly isQuiet: boolean };
 
 /** The part of the state that a commit may change. */
-export type Note = Partial<Pick<TableState, 'version' | 'isStable' | 'step'>>;
+export type Note = Partial<Pick<TableState, 'version' | 'isStable' | 'step' | 'suspectStep'>>;
 
 export interface Commit {
   readonly epoch: number;

@@ -47,6 +47,8 @@ type StoredRecord = string | Uint8Array;
 
 /** The view of one reader. It is not replicated state. */
 interface View {
+  /** Names the moment of the view. Another replica may have another view for the same reader. */
+  readonly moment: string;
   readonly sections: ClosingIterator<Uint8Array>;
   /** The number and the bytes of the last page, which a retry asks for again. */
   page: number;
@@ -78,16 +80,18 @@ export class SystemTable implements StateMachine {
   read(bytes: Uint8Array, { nowMicros }: Pick<ReadContext, 'nowMicros'>): Uint8Array {
     const { reader, page, driver } = decodeJson<PageQuery>(bytes);
     if (page === 0 && !this.#views.has(reader)) {
-      this.#views.set(reader, { sections: this.#freeze(driver), page: -1, bytes, usedMicros: 0 });
+      const moment = `${this.#state.epoch} ${this.#state.sequence}`;
+      const sections = this.#freeze(driver);
+      this.#views.set(reader, { moment, sections, page: -1, bytes, usedMicros: 0 });
     }
     const view = this.#views.get(reader);
-    if (view === undefined) return Uint8Array.of(PAGE.lost);
+    if (view === undefined) return pageHead(PAGE.lost, '');
     view.usedMicros = nowMicros;
     if (page === view.page + 1) {
       view.page = page;
-      view.bytes = nextPage(view.sections);
+      view.bytes = nextPage(view);
     }
-    return page === view.page ? view.bytes : Uint8Array.of(PAGE.lost);
+    return page === view.page ? view.bytes : pageHead(PAGE.lost, '');
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -191,11 +195,15 @@ export function* sectionsOf(
   if (writer.sizeBytes > 0) yield writer.finishInPlace();
 }
 
-function nextPage(sections: Iterator<Uint8Array>): Uint8Array {
-  const parts: Uint8Array[] = [Uint8Array.of(PAGE.more)];
+function pageHead(kind: number, moment: string): Uint8Array {
+  return new ByteWriter().u8(kind).text(moment).finish();
+}
+
+function nextPage({ sections, moment }: View): Uint8Array {
+  const parts = [pageHead(PAGE.more, moment)];
   for (let size = 0; size < SECTION_BYTES();) {
     const { done, value } = sections.next();
-    if (done) return concatenate(parts.with(0, Uint8Array.of(PAGE.last)));
+    if (done) return concatenate(parts.with(0, pageHead(PAGE.last, moment)));
     parts.push(value);
     size += value.length;
   }
@@ -223,7 +231,8 @@ function afterControl(state: TableState, control: Control): TableState {
     isStable: false,
     isOnProbation: !isReleased && !state.isStable,
     step: null,
-    fatalStep: isReleased ? null : state.step,
+    suspectStep: isReleased || state.isStable ? null : (state.step ?? state.suspectStep),
+    fatalStep: !isReleased && state.step === state.suspectStep ? state.step : null,
   };
 }
 
