@@ -11,6 +11,7 @@ const KINDS: Readonly<Record<string, { readonly server: string; readonly client?
     server: "'conclave serve --durable' or startDurable",
     client: "connectDurable or 'conclave instances'",
   },
+  system: { server: "startSystem and its option 'join'" },
   'state machine': { server: 'startReplicated' },
 };
 

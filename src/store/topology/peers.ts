@@ -101,7 +101,7 @@ export class Peers {
   readonly #log = new ConnectionLog((server, message, level, isConnected) => {
     // A failure is expected while the peer is still starting (`info`), or this server is stopping.
     const isExpected = level === 'info' || this.#lifecycle.isStopping;
-    this.#store.replicas.warn(`server ${server}`, message, level, {
+    this.#store.replicas.warn(`server ${server}`, message, isExpected ? 'info' : level, {
       event: isConnected ? 'peer_connected' : 'peer_unreachable',
       level: isConnected ? 'info' : isExpected ? 'debug' : 'warn',
       fields: { server },
