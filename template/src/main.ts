@@ -7,13 +7,25 @@ import type { OrderEvent } from './shop.ts';
 
 const STATUS = { absent: 404, ignored: 409, threw: 500, full: 503, unanswered: 503 };
 
-const module = new URL('./shop.js', import.meta.url);
-const system = await startSystem<typeof shop>({ module, dataDir: 'data' });
+// With JOIN, this process is one server of a cluster, as in cluster.ts. Servers on different
+// machines also need CERTS, a folder from `npx conclave cert server HOST`.
+const { PORT = 3000, DATA_DIR = 'data', JOIN, PEER_PORT = 6370, SERVER_NAME, CERTS } = process.env;
+const system = await startSystem<typeof shop>({
+  module: new URL('./shop.js', import.meta.url),
+  dataDir: DATA_DIR,
+  ...(JOIN && { join: JOIN.split(','), peerPort: Number(PEER_PORT) }),
+  ...(SERVER_NAME && { name: SERVER_NAME }),
+  ...(CERTS && { certs: CERTS }),
+});
 
-// GET /orders/ID, POST /orders/ID/add?cents=300 and POST /orders/ID/pay.
+// GET /health, GET /orders/ID, POST /orders/ID/add?cents=300 and POST /orders/ID/pay.
 async function handle(request: IncomingMessage): Promise<[number, object]> {
   const { method, url = '', headers } = request;
   const { pathname, searchParams } = new URL(url, 'http://localhost');
+  if (pathname === '/health') {
+    const { isRunning, cluster } = system.health();
+    return [isRunning ? 200 : 503, { isRunning, cluster }];
+  }
   const [, id, type] = /^\/orders\/([\w-]{1,64})(?:\/(add|pay))?$/.exec(pathname) ?? [];
   if (!id || method !== (type ? 'POST' : 'GET')) return [404, { error: 'no such route' }];
   const order = system.families.order.get(id);
@@ -44,7 +56,7 @@ const server = createServer(async (request, response) => {
   response.end(`${JSON.stringify(body)}\n`);
 });
 
-server.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1', () => {
+server.listen(Number(PORT), '127.0.0.1', () => {
   const order = `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders/A`;
   console.log(`The shop is running. Try:
   curl -X POST -H "Idempotency-Key: item-1" "${order}/add?cents=300"

@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
+import { freePorts } from '../store/bootstrap/fleet.js';
 import { until } from '../until.js';
 import {
   commitWorkingTree,
@@ -47,10 +48,11 @@ async function create(t: Test, { entry }: Pick<Installation, 'entry'>, project: 
 /** Runs a server until `use` has finished, and stops it as Ctrl-C does. */
 async function serving(
   words: string[],
-  use: (url: string, child: ChildProcess) => Promise<void>,
+  use: (url: string, child: ChildProcess, output: () => string) => Promise<void>,
+  port = 0,
 ): Promise<void> {
   const [program = '', ...rest] = words;
-  const env = { ...process.env, NODE_OPTIONS: '', PORT: '0' };
+  const env = { ...process.env, NODE_OPTIONS: '', PORT: String(port) };
   const child = spawn(program, rest, { cwd: shop, env, detached: true });
   // The event follows the end of every process that has inherited the output.
   let isClosed = false;
@@ -61,7 +63,7 @@ async function serving(
   try {
     await until(async () => urlOf() !== undefined || isClosed);
     if (isClosed) throw new Error(output);
-    await use(urlOf() as string, child);
+    await use(urlOf() as string, child, () => output);
   } finally {
     if (!isClosed) process.kill(-(child.pid as number), 'SIGINT');
     await closed;
@@ -112,6 +114,26 @@ test('its server applies a key once, and stops when npm gets SIGTERM', NO_TIMEOU
     t.same(await add(url, 'a', 300), [200, 300], 'the key survives a restart');
     t.same(await add(url, 'b', 300), [200, 600]);
   });
+});
+
+test('its cluster survives the printed kill, and stops on SIGTERM', NO_TIMEOUT, async (t) => {
+  let ports = await freePorts(6);
+  while (Math.max(...ports) - Math.min(...ports) > 5) ports = await freePorts(6);
+  const orderOn = (port: unknown) => `http://127.0.0.1:${port}/orders/A`;
+  const use = async (_: string, npm: ChildProcess, output: () => string) => {
+    const actives = () => [...output().matchAll(/port (\d+) is active. To kill it: (.*)/g)];
+    await until(() => actives().length === 1 && output().split('is running').length === 4);
+    const [, port, kill = ''] = actives()[0] ?? [];
+    await fetch(`${orderOn(port)}/add?cents=700`, { method: 'POST' });
+    await run(shop, 'sh', '-c', kill);
+    await until(() => actives().length === 2);
+    const order = await (await fetch(orderOn(actives()[1]?.[1]))).json();
+    t.same(order, { state: 'open', total: 700, paid: 0 }, 'data/ has another order A');
+    const closed = once(npm, 'close');
+    npm.kill('SIGTERM');
+    t.same(await closed, [0, null]);
+  };
+  await serving(['npm', 'run', 'cluster'], use, Math.min(...ports) - 1);
 });
 
 test('its system runs as a second entry point of a bundler', NO_TIMEOUT, async (t) => {

@@ -11,10 +11,17 @@ import { quoted } from './sim-story.js';
 
 /** The path is relative to this module's place in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../../', new URL(import.meta.url)));
-const TEMPLATE = ['src/shop.ts', 'src/main.ts', 'src/shop.test.ts', 'tsconfig.json'];
+const TEMPLATE = [
+  'src/shop.ts',
+  'src/main.ts',
+  'src/cluster.ts',
+  'src/shop.test.ts',
+  'tsconfig.json',
+];
 const GITIGNORE = `node_modules/
 dist/
 data/
+cluster-data/
 # Commit the packed Conclave, even if an enclosing repository ignores such files.
 !/vendor/
 !/vendor/*.tgz
@@ -23,7 +30,7 @@ data/
  * npm sends SIGTERM only to the script's shell, so the server must replace that shell. A shell
  * without `exec`, such as cmd.exe, runs the second command instead.
  */
-const START = 'exec node src/main.ts || node src/main.ts';
+const serverScript = (file: string): string => `exec node ${file} || node ${file}`;
 
 type Files = Record<string, string | Uint8Array>;
 
@@ -73,6 +80,7 @@ ${changeFolder}  npm install       # install the dependencies
   npm run search    # search for bugs under faults
   npm run play      # step through the system in a browser
   npm start         # run it on threads, and serve it over HTTP
+  npm run cluster   # run it on three servers, and kill one
 
 The guide: ${join(ROOT, 'docs/guides/actor-applications.md')}`);
   return 0;
@@ -91,7 +99,8 @@ function manifestOf(folder: string, tarball: string, own: Manifest): object {
     type: 'module',
     engines: own.engines,
     scripts: {
-      start: START,
+      start: serverScript('src/main.ts'),
+      cluster: serverScript('src/cluster.ts'),
       test: 'node --test src/*.test.ts',
       search: 'conclave sim src/shop.ts',
       play: 'conclave playground src/shop.ts',
