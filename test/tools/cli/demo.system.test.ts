@@ -44,7 +44,7 @@ test('demo: npm start runs it, and the job and the store survive killed threads'
   t.match(entry, /^\$\d+\r\n\d+ \S+\r\n$/, 'and the store, with the index');
   const report = JSON.parse(ended.stdout);
   t.match(report, { ok: true, stages: { length: 5 } });
-  const [raft, store, mapreduce, result, workflow] = report.stages;
+  const [raft, store, mapreduce, result, system] = report.stages;
   t.match(raft, { name: 'raft', facts: { nodes: 5, gapMs: Number }, checks: { length: 1 } });
   t.match(store, { name: 'store', facts: { groups: 2, replicas: 3, shards: 16 } });
   t.match(mapreduce, { name: 'mapreduce', checks: { length: 4 } });
@@ -55,7 +55,7 @@ test('demo: npm start runs it, and the job and the store survive killed threads'
   t.match(result, { name: 'result', checks: { length: 2 } });
   t.match(result.facts, { words, missing: 0, verdict: 'linearizable' });
   t.ok(result.facts.operations > 2 * words, 'others used the store, too');
-  t.match(workflow, { name: 'workflow', facts: { state: 'shipped' }, checks: [{ holds: true }] });
+  t.match(system, { name: 'system', facts: { state: 'shipped' }, checks: [{ holds: true }] });
   t.same(readdirSync(folder), [], 'no file is left');
 });
 

@@ -29,8 +29,8 @@ export const demo = {
       'packages. During the job, the demo kills a worker and a Raft leader, and moves a shard. ' +
       'It then compares the index byte for byte with a sequential run, writes the index to ' +
       'the store, reads it back, and checks the client history for linearizability. Finally it ' +
-      'runs an order workflow as a durable statechart, and kills its leader. It removes its ' +
-      'files when it exits.',
+      'runs a system of actors on three processes, and kills the active one while an order waits ' +
+      'for its payment. It removes its files when it exits.',
   ],
   examples: [
     { line: 'demo', does: 'run the demo (same as npm start)' },

@@ -23,10 +23,10 @@ import { atFirstFree, portsFrom } from './ports.js';
 import { RAFT_TITLE, raftStage } from './raft-stage.js';
 import { RESULT_TITLE, resultStage } from './result-stage.js';
 import type { StageContext, StageReport } from './stage.js';
-import { WORKFLOW_TITLE, workflowStage } from './workflow-stage.js';
+import { SYSTEM_TITLE, SystemStage } from './system-stage.js';
 
 type DemoOptions = ValuesOf<typeof demo.options>;
-type Stage = 'raft' | 'store' | 'mapreduce' | 'result' | 'workflow';
+type Stage = 'raft' | 'store' | 'mapreduce' | 'result' | 'system';
 type Reports = Readonly<Record<Stage, StageReport>>;
 
 export async function runDemo(invocation: Invocation<DemoOptions>): Promise<ExitCode> {
@@ -43,6 +43,7 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
     narrate: (text) => output.narrate(hanging('  ', text, output.columns)),
     nowMs: () => performance.now() - startedMs,
   };
+  const systemStage = new SystemStage(context);
   let store: DemoStore | undefined;
   let page: LivePage | undefined;
   try {
@@ -58,19 +59,21 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
       page = await openPage(started.store.server, context, values.httpPort);
       context.narrate(`watch it live in the visualizer: ${page.address}`);
     }
+    const stages = runStages(context, started.store, page, systemStage);
     // After an abort, closing the store ends the pending work.
-    const reports = await Promise.race([runStages(context, started.store, page), aborted(signal)]);
-    output.narrate(output.colours.bold(WORKFLOW_TITLE));
-    const workflow = await workflowStage(context);
+    const reports = await Promise.race([stages, aborted(signal)]);
+    output.narrate(output.colours.bold(SYSTEM_TITLE));
+    const system = await systemStage.run();
     output.narrate('');
     const { host, port } = store.server;
     const addresses = page === undefined ? {} : { resp: `${host}:${port}`, http: page.address };
-    conclude({ raft, store: started.report, ...reports, workflow }, addresses, context);
+    conclude({ raft, store: started.report, ...reports, system }, addresses, context);
     if (page !== undefined) await stayUp(port, page.address, context);
     else suggestNextSteps(output);
     return 0;
   } finally {
     output.close();
+    await systemStage.close();
     await page?.close();
     await store?.server.close();
     removeTree(scratch);
@@ -115,12 +118,14 @@ async function runStages(
   context: StageContext,
   store: DemoStore,
   page: LivePage | undefined,
+  systemStage: SystemStage,
 ): Promise<Pick<Reports, 'mapreduce' | 'result'>> {
   const { output } = context;
   const title = (text: string): void => output.narrate(`\n${output.colours.bold(text)}`);
   store.begin();
   title(MAPREDUCE_TITLE);
   const { index, report: mapreduce } = await indexStage(context, store, page);
+  await systemStage.prepare();
   title(RESULT_TITLE);
   const result = await resultStage(context, store, index);
   output.narrate('');
