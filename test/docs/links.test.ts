@@ -3,6 +3,7 @@ import { basename, join, posix } from 'node:path';
 import { test } from 'tap';
 import type { AnyStateNode } from 'xstate';
 import { CHARTS } from '../../machines/charts.js';
+import { PROJECT_SCRIPTS } from '../../src/tools/cli/init-run.js';
 import { pathsBelow } from '../paths-below.js';
 import { anchorsOf, DOCUMENTS, fileNamesOf, linksOf, pathsOf, ROOT } from './documents.js';
 
@@ -43,11 +44,11 @@ test('charts: a reference to one of our documents names an existing heading', (t
   t.end();
 });
 
-test('documents: each script that is named is in package.json', (t) => {
+test('documents: each script that is named is in package.json, or in a new project', (t) => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
   for (const document of DOCUMENTS) {
     for (const [, script = ''] of read(document).matchAll(/npm run ([a-z:]+)/g)) {
-      t.ok(script in scripts, `${document}: npm run ${script}`);
+      t.ok(script in scripts || script in PROJECT_SCRIPTS, `${document}: npm run ${script}`);
     }
   }
   t.end();

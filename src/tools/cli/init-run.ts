@@ -31,6 +31,14 @@ cluster-data/
  * without `exec`, such as cmd.exe, runs the second command instead.
  */
 const serverScript = (file: string): string => `exec node ${file} || node ${file}`;
+export const PROJECT_SCRIPTS = {
+  start: serverScript('src/main.ts'),
+  cluster: serverScript('src/cluster.ts'),
+  test: 'node --test src/*.test.ts',
+  search: 'conclave sim src/shop.ts',
+  play: 'conclave playground src/shop.ts',
+  check: 'tsc --noEmit',
+};
 
 type Files = Record<string, string | Uint8Array>;
 
@@ -98,14 +106,7 @@ function manifestOf(folder: string, tarball: string, own: Manifest): object {
     private: true,
     type: 'module',
     engines: own.engines,
-    scripts: {
-      start: serverScript('src/main.ts'),
-      cluster: serverScript('src/cluster.ts'),
-      test: 'node --test src/*.test.ts',
-      search: 'conclave sim src/shop.ts',
-      play: 'conclave playground src/shop.ts',
-      check: 'tsc --noEmit',
-    },
+    scripts: PROJECT_SCRIPTS,
     dependencies: {
       conclave: `file:${tarball}`,
       xstate: own.dependencies['xstate'],
