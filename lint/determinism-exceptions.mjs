@@ -42,6 +42,7 @@ export const EXCEPTIONS = [
     reason: 'The simulator calls the variants with callbacks, or passes its own promise class.',
     names: ['Promise'],
     files: [
+      'src/runtime/host/endpoint.ts',
       'src/runtime/support/aborted.ts',
       'src/runtime/support/promises.ts',
       'src/services/redis/requests/store.ts',
@@ -146,7 +147,21 @@ export const EXCEPTIONS = [
   {
     reason: 'On threads, drivers share these counters. A simulation passes plain arrays.',
     names: ['Atomics'],
-    files: ['src/services/system/links/links.ts', 'src/services/system/links/poison-guard.ts'],
+    files: [
+      'src/services/system/cluster/driver-host.ts',
+      'src/services/system/links/links.ts',
+      'src/services/system/links/poison-guard.ts',
+    ],
+  },
+  {
+    reason: "The endpoint of a cluster's application sends at once, and schedules no flush.",
+    names: ['queueMicrotask'],
+    files: ['src/runtime/host/endpoint.ts'],
+  },
+  {
+    reason: 'Only a call to one of the `peers` sets this timer, and a cluster has no peers.',
+    names: ['setTimeout'],
+    files: ['src/services/system/application/caller.ts'],
   },
   {
     reason: 'The public checker has a timeout. The simulator calls `verify` instead.',

@@ -73,6 +73,7 @@ const ENDS_OF_GUARANTEES = `
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/jobs/job-runner.ts WAITING_EVENTS_MAX
   src/services/durable/xstate/stored-delays.ts RETIRED_MAX
+  src/services/system/cluster/calls/relay.ts PARKED_REPLIES_MAX
 `;
 
 /** They bound waits, retries or endless loops, and not a size. */
@@ -169,6 +170,7 @@ const NOT_LIMITS = `
   machines/raft/persistence.ts SNAPSHOT_TOKENS
   machines/raft/reads.ts MILLION
   src/runtime/gateway/place.ts PEER_PORT
+  src/runtime/host/endpoint.ts CALLS_FROM
   src/runtime/random/prng.ts LN_2 ONE_MILLION TWO_32
   src/runtime/router/address-id.ts SLOTS_MAX
   src/runtime/router/link-table.ts DELAY_MAX limit
@@ -188,6 +190,7 @@ const NOT_LIMITS = `
   src/services/redis/store/strings/long-double.ts EXPONENT_MIN
   src/services/system/links/links.ts BACKLOG_UNIT_BYTES
   src/runtime/structured/structured.ts MARKED_BYTES_MAX
+  src/services/system/messaging/call-header.ts CALLERS_PER_SLOT
 `;
 
 /** Returns one item for each name, with its file. */

@@ -22,6 +22,10 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   // The durable scenario needs a workflow. The system tests run it with their own workflows.
   [/^((src\/services|machines)\/durable|src\/runtime\/xstate)\//, []],
   [/^src\/services\/system\/(links\/|messaging\/frames|storage\/(link-)?row)/, ['links']],
+  [
+    /^src\/services\/system\/cluster\/(server|tenure|takeover-rule|driver-host|table\/|calls\/)/,
+    ['replicated-system'],
+  ],
   // The search of a system needs a module, which its tests supply.
   [/^src\/services\/system\//, []],
   [/^actors\/durable\//, SHARDS],

@@ -22,6 +22,7 @@ import { raftSilence } from './raft/silence.js';
 import { redisScenario } from './redis/redis.js';
 import { remoteFailover } from './remote/failover.js';
 import { remoteScenario } from './remote/remote.js';
+import { replicatedSystem } from './replicated-system/replicated-system.js';
 import { serversScenario } from './servers.js';
 import { distantShards } from './shards/distant.js';
 import { shardsLab } from './shards/lab.js';
@@ -61,6 +62,7 @@ export const LABS: readonly Scenario[] = [
   distantShards,
   writeOrder,
   linksScenario,
+  replicatedSystem,
 ];
 
 /**

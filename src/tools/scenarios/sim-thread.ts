@@ -113,7 +113,9 @@ export class SimThread implements EventLoop {
 
   #set(timer: SimTimer, delayMs: number, run: () => void): void {
     const delayMicros = Math.max(1, Math.ceil(delayMs * MILLI));
-    timer.event = this.#sim.kernel.after(delayMicros, () => this.turn(run));
+    // A frozen thread postpones the turn, and may cancel the timer before it.
+    const event = this.#sim.kernel.after(delayMicros, () => this.turn(() => event.run && run()));
+    timer.event = event;
   }
 }
 

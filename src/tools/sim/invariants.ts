@@ -183,6 +183,15 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   'links.poison': ['poison guard', 'A message that ends its receiver soon becomes a dead letter.'],
   L33: ['messages arrive', 'Every message is handled or discarded, and its rows are deleted.'],
 
+  // A system on several servers.
+  'system.atomic': ['atomic writes', "The table has all of a driver's write, or none of it."],
+  'system.committed': ['commit before effects', 'Nothing leaves an actor before its commit.'],
+  'system.lease': [
+    'leased invokes',
+    'Invokes end with the lease, and two servers run callbacks only during a freeze.',
+  ],
+  'system.handover': ['planned handover', 'A planned handover starts no promise, and aborts none.'],
+
   // Liveness of Raft.
   L1: ['leader elected', 'All live nodes follow one leader.'],
   L2: ['stable leader', 'The leader does not change.'],

@@ -23,13 +23,15 @@ const EXEMPT = [...OVERRIDDEN, ...UNREACHED];
 
 const isOfRepair = (name: string) => name.startsWith('repair.');
 const isOfSystems = (name: string) => /^(families|links|rows)\./.test(name);
+const isOfCluster = (name: string) => name.startsWith('system.');
 const isOfSwarm = (name: string) =>
-  !name.startsWith('durable.') && !isOfRepair(name) && !isOfSystems(name);
+  !name.startsWith('durable.') && !isOfRepair(name) && !isOfSystems(name) && !isOfCluster(name);
 const SEARCHES = [
   // The swarm has no durable hosts. The simulations in `test/services/durable` have them.
   ['the swarm', {}, isOfSwarm],
   ['raft-bad-files', { scenario: 'raft-bad-files' }, isOfRepair],
   ['links', { scenario: 'links' }, isOfSystems],
+  ['replicated-system', { scenario: 'replicated-system' }, isOfCluster],
 ] as const;
 
 /** The seed that has read each limit while it was small. */

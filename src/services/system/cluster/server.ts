@@ -61,6 +61,8 @@ export type ServerEvent =
 export interface ServerPorts {
   readonly loop: EventLoop;
   readonly table: TableClient;
+  /** Allocates memory that the drivers' threads can read. */
+  sharedNumbers(length: number): Float64Array;
   /** May lose the message, whose parts it concatenates. */
   transmit(server: string, message: readonly Uint8Array[]): void;
   /** All servers, including this one. */
@@ -283,10 +285,10 @@ export class ClusterServer {
   }
 
   #start(claimed: TableState, claimSentMs: number): void {
-    const { loop, table, transmit } = this.#ports;
+    const { loop, table, transmit, sharedNumbers } = this.#ports;
     const drivers = this.#drivers as Drivers;
     const onEnd = (type: TenureEnd): void => this.#stop({ type });
-    const tenure = new Tenure({ loop, table, claimed, claimSentMs, onEnd });
+    const tenure = new Tenure({ loop, table, claimed, claimSentMs, sharedNumbers, onEnd });
     const afterCommit = (done: () => void): void => tenure.afterCommit(done);
     const epoch = { tenure, relay: new Relay({ loop, target: drivers, afterCommit, transmit }) };
     this.#epoch = epoch;

@@ -4,6 +4,7 @@ import type { Timer } from '../../../runtime/support/event-loop.js';
 import type { Store } from '../../../store/store.js';
 import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import { serverOf } from '../messaging/addresses.js';
+import { sharedNumbers } from '../threads/feed.js';
 import type { ClusterServer, ServerPorts } from './server.js';
 import { TableClient } from './table/client.js';
 import { PROCESS_LOOP } from './thread-link.js';
@@ -17,6 +18,7 @@ const TRANSFER_AGAIN_MS = 2_000;
 
 export class StorePorts implements Omit<ServerPorts, 'loadDrivers' | 'report'> {
   readonly loop = PROCESS_LOOP;
+  readonly sharedNumbers = sharedNumbers;
   readonly table: TableClient;
   readonly transmit: ServerPorts['transmit'];
   /** Gets the messages and the changes, once it exists. */

@@ -9,7 +9,6 @@ import { ByteWriter } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
 import { limit } from '../../../../machines/limits.js';
 import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
-import { sharedNumbers } from '../threads/feed.js';
 import type { Cancel, TableClient } from './table/client.js';
 import {
   ACCEPTED,
@@ -27,7 +26,7 @@ const LEASE_MARGIN_MS = 250;
 /** An idle server renews its lease this often. */
 const HEARTBEAT_MS = 500;
 /** A larger write takes several commits. */
-const COMMIT_BYTES_MAX = limit('table.commitBytes', 1024 * 1024, [16, 512]);
+const COMMIT_BYTES_MAX = limit('system.commitBytes', 1024 * 1024, [16, 512]);
 
 /** The positions in `Tenure.cells`. Times are those of `EventLoop.elapsedMs`. */
 export const TENURE_CELLS = {
@@ -53,12 +52,13 @@ export interface TenureParts {
   /** The result of the claim, and the time at which the claim was sent. */
   readonly claimed: TableState;
   readonly claimSentMs: number;
+  sharedNumbers(length: number): Float64Array;
   onEnd(reason: TenureEnd): void;
 }
 
 export class Tenure {
   /** The drivers' threads read these, so they keep the lease even if this thread is blocked. */
-  readonly cells = sharedNumbers(TENURE_CELLS.length);
+  readonly cells: Float64Array;
   readonly claimed: TableState;
   /** The table as of the last accepted commit. */
   progress: TableProgress;
@@ -79,6 +79,7 @@ export class Tenure {
     const { loop, claimed, claimSentMs } = parts;
     const { epoch, sequence, holder, version, isQuiet } = claimed;
     this.#parts = parts;
+    this.cells = parts.sharedNumbers(TENURE_CELLS.length);
     this.claimed = claimed;
     this.progress = { epoch, sequence, holder, version };
     this.cells[TENURE_CELLS.leaseEndMs] = claimSentMs + LEASE_MS;

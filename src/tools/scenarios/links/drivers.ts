@@ -242,7 +242,7 @@ export class Drivers {
 }
 
 /** The scenario has no application that would read states or reports. */
-const SILENT_HOST = {
+export const SILENT_HOST = {
   supervisor: undefined,
   newSupervisor: () => new Supervisor(),
   countsEveryException: false,

@@ -7,6 +7,7 @@
  */
 import { getOrAdd } from '../../../../../actors/get-or-add.js';
 import type { Address, Envelope } from '../../../../../actors/ports.js';
+import { limit } from '../../../../../machines/limits.js';
 import { describeFailure } from '../../../../runtime/host/failure.js';
 import type { EventLoop } from '../../../../runtime/support/event-loop.js';
 import type { Asker } from '../../application/snapshot-reader.js';
@@ -25,7 +26,8 @@ import {
 import { type Frame, Stream, TRAFFIC, unknownSessionFrame } from './stream.js';
 
 /** A session ends at either limit. Its server opens a new one, and repeats its requests. */
-const SESSION_LIMITS = { silenceMs: 10_000, backlogBytes: 512 * 1024 * 1024 };
+const SILENCE_MS_MAX = 10_000;
+const BACKLOG_BYTES_MAX = limit('system.backlogBytes', 512 * 1024 * 1024, [512, 4096]);
 /** This many replies wait for a server without a session. Further ones are dropped. */
 const PARKED_REPLIES_MAX = 65_536;
 /** A handover waits this long for a server's `paused`, and again for its last acknowledgment. */
@@ -132,8 +134,8 @@ export class Relay {
     const nowMs = this.#parts.loop.elapsedMs();
     for (const [server, { stream }] of this.#sessions) {
       if (stream === undefined) continue;
-      const isSilent = nowMs - stream.heardMs > SESSION_LIMITS.silenceMs;
-      if (isSilent || stream.backlogBytes > SESSION_LIMITS.backlogBytes) this.#remove(server);
+      const isSilent = nowMs - stream.heardMs > SILENCE_MS_MAX;
+      if (isSilent || stream.backlogBytes > BACKLOG_BYTES_MAX()) this.#remove(server);
       else stream.tick();
     }
     if (nowMs - this.#healthSentMs >= HEALTH_MS) this.#sendHealth();

@@ -16,9 +16,9 @@ import { decodeBatch, encodeBatch, type FromActive, type ToActive } from './mess
 /** The first byte of all traffic between the servers of a system. */
 export const TRAFFIC = { status: 0, toActive: 1, fromActive: 2 } as const;
 
-const FRAME_BYTES_MAX = limit('session.frameBytes', 512 * 1024, [16, 256]);
+const FRAME_BYTES_MAX = limit('system.frameBytes', 512 * 1024, [16, 256]);
 /** While this much has no acknowledgment, further frames wait. */
-const WINDOW_BYTES_MAX = limit('session.windowBytes', 4 * 1024 * 1024, [1, 1024]);
+const WINDOW_BYTES_MAX = limit('system.windowBytes', 4 * 1024 * 1024, [1, 1024]);
 const ENDS_BATCH = 1;
 const WANTS_ACK = 2;
 const WANTS_RESEND = 4;

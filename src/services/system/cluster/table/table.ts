@@ -36,7 +36,7 @@ import {
 } from './protocol.js';
 
 /** A section of a page or a snapshot ends at this size. */
-const SECTION_BYTES = limit('table.sectionBytes', 1024 * 1024, [1, 512]);
+const SECTION_BYTES = limit('system.sectionBytes', 1024 * 1024, [1, 512]);
 /** A record up to this size is kept as a string, which takes less memory than a buffer. */
 const SHORT_RECORD_BYTES = 128;
 /** A reader that asks for no page for this long loses its view. */

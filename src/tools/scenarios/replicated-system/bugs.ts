@@ -1,0 +1,98 @@
+/** The injected bugs of the scenario `replicated-system`, by the guarantee that they break. */
+import type { DriverLink } from '../../../services/system/cluster/driver-host.js';
+import { ACCEPTED, type Commit } from '../../../services/system/cluster/table/protocol.js';
+import { SystemTable } from '../../../services/system/cluster/table/table.js';
+import { TENURE_CELLS, type Tenure } from '../../../services/system/cluster/tenure.js';
+import { ROW, rowsOf } from '../../../services/system/storage/link-rows.js';
+import { decodeRow } from '../../../services/system/storage/rows.js';
+
+export interface ClusterBug {
+  readonly what: string;
+  readonly caughtBy: readonly string[];
+  readonly Table?: typeof SystemTable;
+  /** Whether a driver starts without this record. `owner` names the actor or the family. */
+  omits?(owner: string, record: Uint8Array): boolean;
+  /** Replaces parts of a driver's link. */
+  link?(link: DriverLink): Partial<DriverLink>;
+  /** Called just before the relay waits for the commit that confirms a read. */
+  onRead?(tenure: Tenure): void;
+}
+
+function rowsOfKind(kind: (typeof ROW)[keyof typeof ROW]): Required<ClusterBug>['omits'] {
+  return (owner, record) => rowsOf(kind, [decodeRow(owner, record)]).length > 0;
+}
+
+/** The driver sees a constant in one of the tenure's cells. */
+function fixedCell(cell: number, value: number): Required<ClusterBug>['link'] {
+  const get = (cells: Float64Array, key: string | symbol) =>
+    key === `${cell}` ? value : cells[Number(key)];
+  return ({ cells }) => ({ cells: new Proxy(cells, { get }) });
+}
+
+export const CLUSTER_BUGS: Readonly<Record<string, ClusterBug>> = {
+  // An acknowledged step survives, with its messages.
+  'hides-fencing': {
+    what: "the table drops a replaced server's commit, but reports it as accepted",
+    caughtBy: ['S13', 'S16', 'system.committed'],
+    Table: class extends SystemTable {
+      protected override commit(commit: Commit): Uint8Array {
+        super.commit(commit);
+        return Uint8Array.of(ACCEPTED);
+      }
+    },
+  },
+  'takeover-omits-packets': {
+    what: "a driver starts without the table's unacknowledged messages",
+    caughtBy: ['L33', 'S28'],
+    omits: rowsOfKind(ROW.packet),
+  },
+  // A call applies once.
+  'takeover-omits-calls': {
+    what: 'a driver starts without the numbers of the calls that it has taken',
+    caughtBy: ['S15'],
+    omits: rowsOfKind(ROW.calls),
+  },
+  // Nothing leaves before its commit, and no read is stale.
+  'releases-before-commit': {
+    what: 'a driver treats a write as committed once it has passed the write on',
+    caughtBy: ['system.committed', 'S13'],
+    link: ({ loop, write }) => {
+      let onCommit: (token: number) => void;
+      return {
+        onCommit: (listener) => {
+          onCommit = listener;
+        },
+        write: (rows, token) => {
+          write(rows, token);
+          loop.soon(() => onCommit(token));
+        },
+      };
+    },
+  },
+  'reads-without-commit': {
+    what: 'the active server answers a read without a commit, although it may have been replaced',
+    caughtBy: ['S16'],
+    onRead: (tenure) => {
+      tenure.afterCommit = (done) => {
+        Reflect.deleteProperty(tenure, 'afterCommit');
+        done();
+      };
+    },
+  },
+  // Invokes obey the lease and the handover.
+  'ignores-lease': {
+    what: "a driver runs its invokes until the server's thread stops it",
+    caughtBy: ['system.lease'],
+    link: fixedCell(TENURE_CELLS.leaseEndMs, 1e9),
+  },
+  'starts-callbacks-early': {
+    what: "a successor starts its callbacks before the earlier server's lease has ended",
+    caughtBy: ['system.lease'],
+    link: fixedCell(TENURE_CELLS.callbacksFromMs, 0),
+  },
+  'ignores-handover': {
+    what: 'a driver starts promises during a planned handover',
+    caughtBy: ['system.handover'],
+    link: fixedCell(TENURE_CELLS.isHandingOver, 0),
+  },
+};

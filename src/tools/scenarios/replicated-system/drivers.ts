@@ -1,0 +1,162 @@
+/** The drivers of one epoch on a simulated thread. It takes the place of `ThreadDrivers`. */
+import type { Address, Envelope } from '../../../../actors/ports.js';
+import { CALL_MARK_CELLS } from '../../../services/system/calls/call-marks.js';
+import type { DriverEpoch, Drivers } from '../../../services/system/cluster/server.js';
+import { TENURE_CELLS } from '../../../services/system/cluster/tenure.js';
+import { OWN_CELLS, SYSTEM_CELLS } from '../../../services/system/links/link-host.js';
+import { APPLICATION } from '../../../services/system/messaging/addresses.js';
+import { decodeMessage } from '../../../services/system/messaging/messages.js';
+import type { BankEvent } from './bank.js';
+import { DRIVERS, type DriverSlot, Incarnation } from './incarnation.js';
+import type { FreezingThread } from './threads.js';
+
+const POLL_MS = 5;
+const DRAIN_MS = 1_000;
+
+export type DriversParts = Pick<
+  DriverSlot,
+  'sim' | 'checker' | 'bug' | 'server' | 'main' | 'thread'
+> & {
+  readonly version: string;
+};
+
+export class SimDrivers implements Drivers {
+  readonly thread: FreezingThread;
+  readonly #parts: DriversParts;
+  #epoch: DriverEpoch | undefined;
+  readonly #slots = new Map<Address, DriverSlot>();
+  readonly #current = new Map<Address, Incarnation>();
+  /** Each function passes a pending read to the current incarnation of its driver. */
+  readonly #reads = new Set<() => void>();
+
+  constructor(parts: DriversParts) {
+    this.#parts = parts;
+    this.thread = parts.thread;
+  }
+
+  get hasPromises(): boolean {
+    return this.#current.values().some(({ promises }) => promises[0] !== 0);
+  }
+
+  start(epoch: DriverEpoch, done: () => void): void {
+    const { main, thread, version } = this.#parts;
+    const { tenure, rows } = epoch;
+    const system = new Int32Array(SYSTEM_CELLS.length);
+    this.#epoch = epoch;
+    for (const name of DRIVERS.keys()) {
+      const slot = this.#newSlot(name, epoch, system);
+      this.#slots.set(name, slot);
+      this.#current.set(name, new Incarnation(slot, 1));
+    }
+    const first = [...this.#current];
+    const boot = (): void => {
+      thread.soon(() => {
+        for (const [name, incarnation] of first) incarnation.start(rows.get(name) ?? []);
+        main.soon(done);
+      });
+    };
+    if (tenure.claimed.version === version) boot();
+    else tenure.note({ version }, boot);
+  }
+
+  /** Kills a driver, and starts it again from the table. */
+  restart(driver: Address): void {
+    const last = this.#current.get(driver);
+    if (this.#epoch === undefined || last === undefined) return;
+    const { tenure, relay } = this.#epoch;
+    const next = new Incarnation(this.#slots.get(driver) as DriverSlot, last.number + 1);
+    next.isClosing = last.isClosing;
+    last.stop();
+    this.#current.set(driver, next);
+    relay.broadcast({ type: 'resend', driver });
+    for (const read of this.#reads) read();
+    tenure.afterCommit(() => {
+      tenure.readRows(driver, (rows) => this.thread.soon(() => next.start(rows.get(driver) ?? [])));
+    });
+  }
+
+  call({ driver: to, correlation, payload }: Parameters<Drivers['call']>[0]): void {
+    this.#parts.checker.onCall(correlation, decodeMessage(payload)?.event as BankEvent);
+    const ends = { from: APPLICATION, to, incarnation: 1 };
+    this.#deliver({
+      ...ends,
+      kind: 'custom',
+      rpc: 'request',
+      correlation,
+      payload: payload.slice(),
+    });
+  }
+
+  ask(...[driver, question, asker]: Parameters<Drivers['ask']>): () => void {
+    const { main, thread, bug } = this.#parts;
+    const { name } = question as { name: Address };
+    const answer = (state: Uint8Array | undefined): void => {
+      main.soon(() => this.#reads.delete(read) && asker.answer({ type: 'read', state }));
+    };
+    const read = (): void => thread.soon(() => this.#current.get(driver)?.read(name, answer));
+    if (this.#epoch !== undefined) bug?.onRead?.(this.#epoch.tenure);
+    this.#reads.add(read);
+    read();
+    return () => this.#reads.delete(read);
+  }
+
+  command(): void {}
+
+  health(): ReturnType<Drivers['health']> {
+    return {};
+  }
+
+  finishPromises(_: unknown, done: () => void): void {
+    const { tenure } = this.#epoch as DriverEpoch;
+    tenure.cells[TENURE_CELLS.isHandingOver] = 1;
+    this.#until(() => !this.hasPromises, done);
+  }
+
+  drain(done: () => void): void {
+    const { main, thread } = this.#parts;
+    const endMs = main.elapsedMs() + DRAIN_MS;
+    const isIdle = () =>
+      !thread.isFrozen && [...this.#current.values()].filter((it) => !it.isIdle).length === 0;
+    for (const incarnation of this.#current.values()) incarnation.isClosing = true;
+    this.#until(() => isIdle() || main.elapsedMs() >= endMs, done);
+  }
+
+  stop(done: () => void): void {
+    const { main, thread } = this.#parts;
+    this.#epoch = undefined;
+    thread.soon(() => {
+      for (const incarnation of this.#current.values()) incarnation.stop();
+      thread.die();
+      main.soon(done);
+    });
+  }
+
+  #until(condition: () => boolean, done: () => void): void {
+    this.#epoch?.tenure.after(POLL_MS, () => (condition() ? done() : this.#until(condition, done)));
+  }
+
+  #newSlot(name: Address, { tenure }: DriverEpoch, system: Int32Array): DriverSlot {
+    const { main, checker } = this.#parts;
+    const own = new Float64Array(OWN_CELLS.length);
+    const replies: number[] = [];
+    const reply = (envelope: Envelope): void => {
+      replies.push(envelope.correlation);
+      this.#epoch?.relay.fromDriver(envelope);
+    };
+    return {
+      ...this.#parts,
+      name,
+      tenure,
+      memory: { system, own, outgoingTo: new Int32Array(DRIVERS.size) },
+      callMarks: new Float64Array(CALL_MARK_CELLS),
+      route: (it) => (it.to === APPLICATION ? main.soon(() => reply(it)) : this.#deliver(it)),
+      onCommit: () => {
+        for (const it of replies.splice(0)) checker.onReplyExpired(it, tenure.claimed.epoch);
+      },
+    };
+  }
+
+  #deliver(envelope: Envelope): void {
+    this.#current.get(envelope.to)?.put({ type: 'message', envelope });
+  }
+}

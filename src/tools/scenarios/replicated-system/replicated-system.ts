@@ -1,0 +1,205 @@
+/**
+ * Scenario `replicated-system`: three servers run a bank as `startSystem({ join })` does, with the
+ * production code for takeovers, commits, sessions and drivers. The table has no Raft here, because
+ * other scenarios check Raft. The scenario causes its own faults, which include wrong hints that
+ * make two servers active at once.
+ */
+import type { Micros } from '../../../../actors/ports.js';
+import type { Prng } from '../../../runtime/random/prng.js';
+import { millis } from '../../sim/choices.js';
+import type { Scenario, ScenarioRun, World } from '../../sim/scenario.js';
+import { injectedBugs } from '../injected-bugs.js';
+import { ACCOUNTS, type BankEvent } from './bank.js';
+import { CLUSTER_BUGS } from './bugs.js';
+import { BankChecker } from './checker.js';
+import { DRIVERS } from './incarnation.js';
+import { type Cluster, ServerProcess } from './server-process.js';
+import { TableHost } from './table-host.js';
+import { MILLI, Network, SERVERS, TABLE } from './threads.js';
+
+const SECOND = 1000 * MILLI;
+/** The requests continue for this long after the faults. */
+const LAST_REQUESTS_MICROS = SECOND;
+const NO_TIMEOUT_MS = 3_600_000;
+
+export const replicatedSystem: Scenario = {
+  name: 'replicated-system',
+  description: "A system's actors survive the loss of their server, and each call applies once.",
+  defaultNodes: SERVERS.length,
+  drawNodes: () => SERVERS.length,
+  hasSmallLimits: true,
+  ...injectedBugs(CLUSTER_BUGS),
+  rareStates: [
+    "system: a server reports 'expired'",
+    "system: a server reports 'handedOver'",
+    "system: a server reports 'replaced'",
+    'system: a write spans several commits',
+    'system: two servers are active',
+  ],
+  start: (world) => new BankRun(world).run(),
+};
+
+/** Each fault affects one process, most of them for the given time. */
+type Fault = (victim: ServerProcess, micros: Micros, other: ServerProcess) => void;
+
+class BankRun {
+  readonly #cluster: Cluster;
+  readonly #random: Prng;
+  /** The version with which a process starts. */
+  #version = 'a';
+  #lastId = 0;
+  #healedAt = Infinity;
+
+  constructor({ sim, random, isCalm, hasBug }: World) {
+    const bug = Object.entries(CLUSTER_BUGS).find(([name]) => hasBug(name))?.[1];
+    const parts = { sim, bug, network: new Network(sim), checker: new BankChecker(sim) };
+    const table = new TableHost(parts);
+    this.#cluster = { ...parts, table, random: sim.stream('threads'), processes: new Map() };
+    this.#random = random;
+    for (const name of SERVERS) this.#start(name);
+    this.#repeat(random.pick([100, 300]) * MILLI, LAST_REQUESTS_MICROS, () => this.#request());
+    if (isCalm) return;
+    parts.network.lossPpm = random.pick([0, 10_000, 100_000]);
+    parts.network.latePpm = random.pick([0, 2_000, 20_000]);
+    // Each seed omits some faults, so that their effects do not hide those of the others.
+    const faults = Object.entries(this.#faults()).filter(() => random.bernoulli(2, 3));
+    if (faults.length > 0)
+      this.#repeat(random.pick([1, 3]) * SECOND, 0, () => this.#inject(faults));
+    this.#repeat(random.pick([100, 3000]) * MILLI, 0, () => {
+      const change = random.bernoulli(1, 4) ? 'restoreLeader' : 'changeLeader';
+      if (sim.allowsFault('replica', TABLE, 'changes its replica')) table[change]();
+    });
+  }
+
+  run(): ScenarioRun {
+    const { sim, network, checker, processes } = this.#cluster;
+    const unanswered = () =>
+      processes
+        .values()
+        .map((it) => it.unanswered())
+        .find(Boolean);
+    return {
+      faults: { actors: [], network: [], classes: [] },
+      heal: () => {
+        this.#healedAt = sim.now;
+        network.heal();
+      },
+      livenessMicros: 60 * SECOND,
+      isDone: () => {
+        if (sim.now <= this.#healedAt + LAST_REQUESTS_MICROS) return false;
+        return (unanswered() ?? checker.unfinished()) === undefined;
+      },
+      describe: () =>
+        unanswered() ? `L8: ${unanswered()} has no answer` : `L33: ${checker.unfinished()}`,
+      check: () => checker.checkTotal(),
+      counters: () => ({ 'system.requests': this.#lastId, 'system.epochs': checker.table.epoch }),
+    };
+  }
+
+  /** Repeats the action until `extraMicros` after the faults have stopped. */
+  #repeat(meanMicros: Micros, extraMicros: Micros, act: () => void): void {
+    const { sim } = this.#cluster;
+    sim.after(1 + this.#random.exponential(meanMicros), () => {
+      if (sim.now >= this.#healedAt + extraMicros) return;
+      act();
+      this.#repeat(meanMicros, extraMicros, act);
+    });
+  }
+
+  #start(name: string): void {
+    this.#cluster.processes.set(name, new ServerProcess(this.#cluster, name, this.#version));
+  }
+
+  /** One server makes a few requests in one turn. */
+  #request(): void {
+    const { sim, processes } = this.#cluster;
+    const random = this.#random;
+    const process = random.pick([...processes.values()]);
+    for (let count = random.pick([1, 1, 2, 4]); count > 0; count--) {
+      const [account = '', to = ''] = random.shuffle(ACCOUNTS);
+      const id = ++this.#lastId;
+      const type = random.pick([
+        'transfer',
+        'transfer',
+        'transfer',
+        'statement',
+        'read',
+        'read',
+        'backup',
+      ] as const);
+      const delayMs = random.bernoulli(1, 5) ? random.uniform(1, 2_000) : 0;
+      const event = { type, id, to, amount: id, delayMs, wantsReply: random.bernoulli(1, 2) };
+      const timeoutMs = random.bernoulli(1, 5) ? random.uniform(1, 2_000) : NO_TIMEOUT_MS;
+      if (!sim.allowsOperation(type, process.name, `starts ${type} ${id} of '${account}'`))
+        continue;
+      process.main.turn(() => {
+        if (!process.isServing) return;
+        if (type === 'read') process.read(account);
+        else if (type === 'backup') process.backup();
+        else process.call(account, event as BankEvent, timeoutMs);
+      });
+    }
+  }
+
+  #inject(faults: readonly (readonly [string, Fault])[]): void {
+    const { sim, processes, checker } = this.#cluster;
+    const random = this.#random;
+    const [text, fault] = random.pick(faults);
+    const micros = random.uniform(1, random.pick([500, 5_000, 5_000, 12_000])) * MILLI;
+    const all = random.shuffle([...processes.values()]);
+    const holder = processes.get(checker.table.holder ?? '');
+    const victim = (random.bernoulli(2, 3) && holder) || (all[0] as ServerProcess);
+    const other = all.find((it) => it !== victim) as ServerProcess;
+    if (victim.main.isOver || !sim.allowsFault(text, victim.name, `${text} for ${millis(micros)}`))
+      return;
+    fault(victim, micros, other);
+  }
+
+  #faults(): Record<string, Fault> {
+    const { sim, network, processes } = this.#cluster;
+    const restart = ({ name }: ServerProcess, micros: Micros) =>
+      sim.after(micros, () => this.#start(name));
+    const isolate: Fault = ({ name }, micros) => {
+      for (const end of [...SERVERS, TABLE]) {
+        network.cut(name, end, micros);
+        network.cut(end, name, micros);
+      }
+    };
+    const suspect: Fault = (victim, micros, other) => {
+      other.disconnectedUntil.set(victim.name, sim.now + micros);
+      for (const it of processes.values()) it.leader = it === victim ? it.leader : other.name;
+      other.main.turn(() => other.server?.reconsider());
+    };
+    const leave: Fault = (victim, micros) => {
+      victim.main.turn(() => victim.isServing && victim.leave(() => restart(victim, micros >> 2)));
+    };
+    return {
+      kill: (victim, micros) => {
+        victim.kill();
+        restart(victim, micros >> 2);
+      },
+      'kill-driver': (victim) => {
+        const driver = this.#random.pick([...DRIVERS.keys()]);
+        victim.main.turn(() => victim.drivers?.restart(driver));
+      },
+      freeze: ({ main, drivers }, micros) => {
+        main.freeze(micros);
+        drivers?.thread.freeze(micros);
+      },
+      'block-main-thread': ({ main }, micros) => main.freeze(micros),
+      isolate,
+      'cut-link': (victim, micros, other) => network.cut(victim.name, other.name, micros),
+      'lose-answers': ({ name }, micros) => network.cut(TABLE, name, micros),
+      suspect,
+      'isolate-and-suspect': (...given) => {
+        isolate(...given);
+        suspect(...given);
+      },
+      leave,
+      deploy: (...given) => {
+        if (this.#random.bernoulli(1, 3)) this.#version = this.#version === 'a' ? 'b' : 'a';
+        leave(...given);
+      },
+    };
+  }
+}

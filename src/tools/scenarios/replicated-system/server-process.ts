@@ -1,0 +1,205 @@
+/** One process of a server: the production `ClusterServer`, and an application that calls it. */
+import type { Address, Envelope, Micros } from '../../../../actors/ports.js';
+import type { Prng } from '../../../runtime/random/prng.js';
+import { ConclaveError } from '../../../runtime/support/errors.js';
+import { RemoteApplication } from '../../../services/system/cluster/calls/remote-application.js';
+import { ClusterServer, type ServerPorts } from '../../../services/system/cluster/server.js';
+import type { TableClient } from '../../../services/system/cluster/table/client.js';
+import type { TableState } from '../../../services/system/cluster/table/protocol.js';
+import { APPLICATION, driverOf, outgoing } from '../../../services/system/messaging/addresses.js';
+import { headerBytesOf } from '../../../services/system/messaging/call-header.js';
+import {
+  decodeMessage,
+  encodeMessage,
+  type Refusal,
+} from '../../../services/system/messaging/messages.js';
+import { accountIn, BANK, type BankEvent, NAMES, type Statement, statementOf } from './bank.js';
+import { SimDrivers } from './drivers.js';
+import type { TableHost, TableParts } from './table-host.js';
+import { FreezingThread, SERVERS } from './threads.js';
+
+const LOAD_MS_MAX = 300;
+
+/** The environment of all processes. */
+export interface Cluster extends TableParts {
+  readonly random: Prng;
+  readonly table: TableHost;
+  readonly processes: Map<string, ServerProcess>;
+}
+
+export class ServerProcess {
+  readonly name: string;
+  readonly main: FreezingThread;
+  /** Both are undefined until the server has registered. */
+  server: ClusterServer | undefined;
+  #application!: RemoteApplication;
+  drivers: SimDrivers | undefined;
+  /** This server's opinions, which may be wrong. */
+  leader: string | undefined = SERVERS[0];
+  readonly disconnectedUntil = new Map<string, Micros>();
+  /** The unanswered requests. Only a call has an id. */
+  readonly #pending = new Set<{ readonly text: string; readonly id?: number }>();
+  readonly #cluster: Cluster;
+  readonly #version: string;
+  readonly #table: TableClient;
+  #isLeaving = false;
+
+  constructor(cluster: Cluster, name: string, version: string) {
+    this.name = name;
+    this.main = new FreezingThread(cluster.sim, cluster.random);
+    this.#cluster = cluster;
+    this.#version = version;
+    this.#table = cluster.table.clientOf(name, this.main);
+    this.#table.control({ type: 'register', server: name, servers: SERVERS }, (it) =>
+      this.#serve(it),
+    );
+  }
+
+  get isServing(): boolean {
+    return this.server !== undefined && !this.#isLeaving && !this.main.isOver;
+  }
+
+  /** Describes a request that must still get its answer. */
+  unanswered(): string | undefined {
+    return this.#pending.values().find(({ id = 0 }) => !this.#cluster.checker.mayTimeOut(id))?.text;
+  }
+
+  kill(): void {
+    this.main.die();
+    this.drivers?.thread.die();
+  }
+
+  leave(done: () => void): void {
+    this.#isLeaving = true;
+    this.server?.leave({}, () => {
+      this.server?.close(new ConclaveError('CLOSED', 'the system is closed'));
+      this.kill();
+      done();
+    });
+  }
+
+  call(account: Address, event: BankEvent, timeoutMs: number): void {
+    const { sim, checker } = this.#cluster;
+    const { caller } = this.#application;
+    const isAsk = event.type === 'statement' || event.wantsReply;
+    const body = encodeMessage(isAsk ? 'event' : 'awaited', event, {
+      isStrict: false,
+      mayCreate: true,
+      headerBytes: headerBytesOf(undefined),
+    });
+    const { to, payload } = outgoing(NAMES, { from: APPLICATION, to: account }, body);
+    const request = { id: event.id, text: `the ${event.type} ${event.id} of ${this.name}` };
+    const onAnswer = checker.onRequest(account);
+    const reject = (): void => {
+      this.#pending.delete(request);
+      this.main.gather(() => caller.end(to, number));
+    };
+    const resolve = (envelope: Envelope): void => {
+      const reply = decodeMessage(envelope.payload);
+      reject();
+      if (reply?.kind === 'refused') {
+        // A small limit of the backlog causes the refusals with the reason `full`.
+        const { reason, error } = reply.event as Refusal;
+        if (reason !== 'full')
+          sim.violate('system.S51', `${request.text} failed: ${error.message}`);
+        return;
+      }
+      if (event.type === 'transfer') checker.onAcknowledged(account, event.id);
+      if (isAsk) onAnswer(reply?.event as Statement);
+    };
+    const call = {
+      driver: to,
+      to,
+      payload: payload as Uint8Array,
+      key: undefined,
+      signal: undefined,
+    };
+    this.#pending.add(request);
+    const number = caller.start({ ...call, timeoutMs }, { resolve, reject });
+  }
+
+  read(account: Address): void {
+    const request = { text: `a read of '${account}' on ${this.name}` };
+    const onAnswer = this.#cluster.checker.onRequest(account);
+    const { link } = this.server as ClusterServer;
+    this.#pending.add(request);
+    const cancel = link.ask(
+      driverOf(NAMES, account),
+      { type: 'read', name: account },
+      {
+        answer: (answer) => {
+          this.#pending.delete(request);
+          cancel();
+          onAnswer(statementOf(accountIn((answer as { state?: Uint8Array }).state)));
+        },
+        fail: () => {},
+      },
+    );
+  }
+
+  backup(): void {
+    this.#table.readRows(null, this.#cluster.checker.onBackup());
+  }
+
+  #serve(registered: TableState): void {
+    const { name, main: loop } = this;
+    const slot = registered.slots.indexOf(name);
+    const link = () => (this.server as ClusterServer).link;
+    this.#application = new RemoteApplication({ definition: BANK, loop, slot, link });
+    const identity = { name, version: this.#version, registered };
+    this.server = new ClusterServer(identity, this.#ports(), this.#application);
+  }
+
+  #ports(): ServerPorts {
+    const { sim, network, processes } = this.#cluster;
+    const isConnected = (server: string): boolean => {
+      const isUp = processes.get(server)?.main.isOver === false;
+      return isUp && sim.now >= (this.disconnectedUntil.get(server) ?? 0);
+    };
+    return {
+      loop: this.main,
+      table: this.#table,
+      sharedNumbers: (length) => new Float64Array(length),
+      transmit: (server, message) => {
+        const peer = processes.get(server);
+        if (peer === undefined || !isConnected(server)) return;
+        network.send(this.name, server, message, (bytes) => {
+          peer.main.turn(() => {
+            peer.server?.receive(this.name, bytes);
+            bytes.fill(0);
+          });
+        });
+      },
+      servers: () => SERVERS.map((name) => ({ name })),
+      isConnected,
+      leader: () => this.leader,
+      requestLeadership: () => {},
+      loadDrivers: (done) => {
+        this.main.after(this.main.random() % LOAD_MS_MAX, () => done(this.#newDrivers()));
+      },
+      report: ({ type }) => {
+        sim.narrate(this.name, type);
+        sim.sometimes(`system: a server reports '${type}'`);
+        if (type === 'handedOver' && this.drivers?.hasPromises) {
+          sim.violate('system.handover', `the handover of ${this.name} cuts off a promise`);
+        }
+        const active = [...processes.values()].filter(
+          (it) => it.isServing && it.server?.role === 'active',
+        );
+        if (active.length > 1) sim.sometimes('system: two servers are active');
+      },
+    };
+  }
+
+  #newDrivers(): SimDrivers {
+    const { sim, random } = this.#cluster;
+    this.drivers = new SimDrivers({
+      ...this.#cluster,
+      server: this.name,
+      version: this.#version,
+      main: this.main,
+      thread: new FreezingThread(sim, random),
+    });
+    return this.drivers;
+  }
+}
