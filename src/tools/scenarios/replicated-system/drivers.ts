@@ -75,6 +75,15 @@ export class SimDrivers implements Drivers {
     });
   }
 
+  /** Failovers in quick succession can make the poison guard reject an innocent message. */
+  retryDeadLetters(): void {
+    for (const { queries } of this.#current.values()) {
+      queries?.listLetters((letters) => {
+        for (const [number] of letters) queries.repairLetter('retry', number, () => {});
+      });
+    }
+  }
+
   call({ driver: to, correlation, payload }: Parameters<Drivers['call']>[0]): void {
     this.#parts.checker.onCall(correlation, decodeMessage(payload)?.event as BankEvent);
     const ends = { from: APPLICATION, to, incarnation: 1 };
