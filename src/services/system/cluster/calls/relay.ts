@@ -25,7 +25,10 @@ import {
 } from './messages.js';
 import { type Frame, Stream, TRAFFIC, unknownSessionFrame } from './stream.js';
 
-/** A session ends at either limit. Its server opens a new one, and repeats its requests. */
+/**
+ * A session ends after this silence, or if its backlog keeps growing above this size. Its server
+ * opens a new session, and repeats its requests.
+ */
 const SILENCE_MS_MAX = 10_000;
 const BACKLOG_BYTES_MAX = limit('system.backlogBytes', 512 * 1024 * 1024, [512, 4096]);
 /** This many replies wait for a server without a session. Further ones are dropped. */
@@ -60,6 +63,8 @@ interface Session {
   readonly questions: Map<number, Cancel>;
   /** The highest correlation number of a call to each driver. */
   readonly lastCalls: Map<Address, number>;
+  /** The backlog at the last tick. */
+  backlogBytes?: number;
   onPaused?: () => void;
 }
 
@@ -132,10 +137,14 @@ export class Relay {
 
   tick(): void {
     const nowMs = this.#parts.loop.elapsedMs();
-    for (const [server, { stream }] of this.#sessions) {
+    for (const [server, session] of this.#sessions) {
+      const { stream, backlogBytes = 0 } = session;
       if (stream === undefined) continue;
       const isSilent = nowMs - stream.heardMs > SILENCE_MS_MAX;
-      if (isSilent || stream.backlogBytes > BACKLOG_BYTES_MAX()) this.#remove(server);
+      // A single burst must drain, because the next session would begin with the same burst.
+      const isBehind = backlogBytes > BACKLOG_BYTES_MAX() && stream.backlogBytes > backlogBytes;
+      session.backlogBytes = stream.backlogBytes;
+      if (isSilent || isBehind) this.#remove(server);
       else stream.tick();
     }
     if (nowMs - this.#healthSentMs >= HEALTH_MS) this.#sendHealth();
