@@ -73,6 +73,7 @@ const ENDS_OF_GUARANTEES = `
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/jobs/job-runner.ts WAITING_EVENTS_MAX
   src/services/durable/xstate/stored-delays.ts RETIRED_MAX
+  src/services/system/calls/call-log.ts ROWS_MAX
   src/services/system/cluster/calls/relay.ts PARKED_REPLIES_MAX
 `;
 
@@ -190,7 +191,7 @@ const NOT_LIMITS = `
   src/services/redis/store/strings/long-double.ts EXPONENT_MIN
   src/services/system/links/links.ts BACKLOG_UNIT_BYTES
   src/runtime/structured/structured.ts MARKED_BYTES_MAX
-  src/services/system/messaging/call-header.ts CALLERS_PER_SLOT
+  src/services/system/messaging/call-header.ts CALLERS_PER_SLOT CORRELATIONS_PER_SLOT
 `;
 
 /** Returns one item for each name, with its file. */

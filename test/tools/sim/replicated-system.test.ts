@@ -10,6 +10,7 @@ test('replicated-system: a bank stays exact through takeovers', async (t) => {
 });
 
 const REGRESSIONS = {
+  'a reply that was lost with its server is sent again by the next one': 27,
   'a session delivers a burst of answers that exceeds its backlog limit': 225,
 };
 

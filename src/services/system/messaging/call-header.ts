@@ -29,6 +29,12 @@ export interface CallNumbers {
 
 /** In a cluster, the numbers of a server's callers are in a range of this size, by its slot. */
 export const CALLERS_PER_SLOT = 2 ** 44;
+/** Their correlation numbers are in a range of this size. A cluster has 256 slots. */
+export const CORRELATIONS_PER_SLOT = 2 ** 45;
+
+export function slotOfCorrelation(correlation: number): number {
+  return Math.floor(correlation / CORRELATIONS_PER_SLOT);
+}
 
 export type CallerKey = Address | number;
 

@@ -22,7 +22,7 @@ import { driverOf, hashOf, ownerOf } from '../../../services/system/messaging/ad
 import { isSameBytes } from '../../../services/system/storage/records.js';
 import { decodeRow, type RowKey } from '../../../services/system/storage/rows.js';
 import type { Simulation } from '../../sim/simulation.js';
-import { ACCOUNTS, accountIn, type BankEvent, NAMES, type Statement } from './bank.js';
+import { ACCOUNTS, accountIn, NAMES, type Statement } from './bank.js';
 import { type FreezingThread, MILLI } from './threads.js';
 
 /** A timer may be this late. */
@@ -74,10 +74,6 @@ export class BankChecker {
   readonly #moments = [0];
   /** When the table last took a claim or a commit of each server. */
   readonly #acceptedAt = new Map<string, Micros>();
-  /** The id of each call, by its correlation, and the epoch in which its reply expired, by its id. */
-  readonly #calls = new Map<number, number>();
-  readonly #expiredIn = new Map<number, number>();
-
   constructor(sim: Simulation) {
     this.#sim = sim;
     sim.invariant('system.lease', () => this.#checkInvokes());
@@ -132,21 +128,6 @@ export class BankChecker {
     this.#seen.set(account, Math.max(length, this.#seen.get(account) ?? 0));
     if (length > 0) return;
     this.#sim.violate('system.S13', `the acknowledged transfer ${id} is not in the table`);
-  }
-
-  onCall(correlation: number, { id }: BankEvent): void {
-    this.#calls.set(correlation, id);
-  }
-
-  /** A driver keeps a reply that has left only until its next commit; see `CallLog`. */
-  onReplyExpired(correlation: number, epoch: number): void {
-    const id = this.#calls.get(correlation);
-    if (id !== undefined) this.#expiredIn.set(id, epoch);
-  }
-
-  /** Whether the last copy of a call's reply may have been lost with an earlier epoch. */
-  mayTimeOut(id: number): boolean {
-    return (this.#expiredIn.get(id) ?? Infinity) < this.table.epoch;
   }
 
   /** Like `onRequest`, for a read of all rows. */

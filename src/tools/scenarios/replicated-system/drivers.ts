@@ -5,8 +5,6 @@ import type { DriverEpoch, Drivers } from '../../../services/system/cluster/serv
 import { TENURE_CELLS } from '../../../services/system/cluster/tenure.js';
 import { OWN_CELLS, SYSTEM_CELLS } from '../../../services/system/links/link-host.js';
 import { APPLICATION } from '../../../services/system/messaging/addresses.js';
-import { decodeMessage } from '../../../services/system/messaging/messages.js';
-import type { BankEvent } from './bank.js';
 import { DRIVERS, type DriverSlot, Incarnation } from './incarnation.js';
 import type { FreezingThread } from './threads.js';
 
@@ -85,7 +83,6 @@ export class SimDrivers implements Drivers {
   }
 
   call({ driver: to, correlation, payload }: Parameters<Drivers['call']>[0]): void {
-    this.#parts.checker.onCall(correlation, decodeMessage(payload)?.event as BankEvent);
     const ends = { from: APPLICATION, to, incarnation: 1 };
     this.#deliver({
       ...ends,
@@ -145,13 +142,9 @@ export class SimDrivers implements Drivers {
   }
 
   #newSlot(name: Address, { tenure }: DriverEpoch, system: Int32Array): DriverSlot {
-    const { main, checker } = this.#parts;
+    const { main } = this.#parts;
     const own = new Float64Array(OWN_CELLS.length);
-    const replies: number[] = [];
-    const reply = (envelope: Envelope): void => {
-      replies.push(envelope.correlation);
-      this.#epoch?.relay.fromDriver(envelope);
-    };
+    const reply = (envelope: Envelope) => this.#epoch?.relay.fromDriver(envelope);
     return {
       ...this.#parts,
       name,
@@ -159,9 +152,6 @@ export class SimDrivers implements Drivers {
       memory: { system, own, outgoingTo: new Int32Array(DRIVERS.size) },
       callMarks: new Float64Array(CALL_MARK_CELLS),
       route: (it) => (it.to === APPLICATION ? main.soon(() => reply(it)) : this.#deliver(it)),
-      onCommit: () => {
-        for (const it of replies.splice(0)) checker.onReplyExpired(it, tenure.claimed.epoch);
-      },
     };
   }
 

@@ -36,8 +36,6 @@ export interface DriverSlot extends Omit<TableParts, 'network'> {
   readonly memory: LinkMemory;
   readonly callMarks: Float64Array;
   route(envelope: Envelope): void;
-  /** Called on the server's thread when a write is committed. */
-  onCommit(): void;
 }
 
 type Reader = (record: Uint8Array | undefined) => void;
@@ -141,10 +139,7 @@ export class Incarnation {
       cells: tenure.cells,
       promises: this.promises,
       write: (bytes, token) => {
-        const committed = (): void => {
-          this.#slot.onCommit();
-          thread.soon(() => onCommit?.(token));
-        };
+        const committed = (): void => thread.soon(() => onCommit?.(token));
         rows.write([bytes]);
         checker.onWrite(rows);
         main.soon(() => this.#stage === 'running' && tenure.write(name, bytes, committed));

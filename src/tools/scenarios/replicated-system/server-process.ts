@@ -37,8 +37,8 @@ export class ServerProcess {
   /** This server's opinions, which may be wrong. */
   leader: string | undefined = SERVERS[0];
   readonly disconnectedUntil = new Map<string, Micros>();
-  /** The unanswered requests. Only a call has an id. */
-  readonly #pending = new Set<{ readonly text: string; readonly id?: number }>();
+  /** The unanswered requests. */
+  readonly #pending = new Set<{ readonly text: string }>();
   readonly #cluster: Cluster;
   readonly #version: string;
   readonly #table: TableClient;
@@ -59,9 +59,9 @@ export class ServerProcess {
     return this.server !== undefined && !this.#isLeaving && !this.main.isOver;
   }
 
-  /** Describes a request that must still get its answer. */
+  /** Describes a request that has no answer yet. */
   unanswered(): string | undefined {
-    return this.#pending.values().find(({ id = 0 }) => !this.#cluster.checker.mayTimeOut(id))?.text;
+    return this.#pending.values().next().value?.text;
   }
 
   kill(): void {
@@ -88,7 +88,7 @@ export class ServerProcess {
       headerBytes: headerBytesOf(undefined),
     });
     const { to, payload } = outgoing(NAMES, { from: APPLICATION, to: account }, body);
-    const request = { id: event.id, text: `the ${event.type} ${event.id} of ${this.name}` };
+    const request = { text: `the ${event.type} ${event.id} of ${this.name}` };
     const onAnswer = checker.onRequest(account);
     const reject = (): void => {
       this.#pending.delete(request);

@@ -11,13 +11,9 @@ import type { Failure } from '../../../../runtime/host/failure.js';
 import { decodeStructured, encodeStructured } from '../../../../runtime/structured/structured.js';
 import type { ActorHealth } from '../../application/health.js';
 import type { Answer, Question } from '../../threads/feed.js';
-import { SLOTS } from '../table/protocol.js';
 
 const FORMS = ['call', 'reply'] as const;
 const STRUCTURED = FORMS.length;
-
-/** The correlation numbers of a server's calls are in the range of its slot. */
-export const CORRELATIONS_PER_SLOT = 2 ** 53 / SLOTS;
 
 /** A call to a driver, or its reply. */
 export interface Carried<Type extends 'call' | 'reply'> {

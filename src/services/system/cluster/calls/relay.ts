@@ -11,18 +11,12 @@ import { limit } from '../../../../../machines/limits.js';
 import { describeFailure } from '../../../../runtime/host/failure.js';
 import type { EventLoop } from '../../../../runtime/support/event-loop.js';
 import type { Asker } from '../../application/snapshot-reader.js';
+import { slotOfCorrelation } from '../../messaging/call-header.js';
 import { controlOf } from '../../messaging/frames.js';
 import { decodeMessage, type Refusal } from '../../messaging/messages.js';
 import type { Question } from '../../threads/feed.js';
 import type { Cancel } from '../table/client.js';
-import {
-  type Carried,
-  CORRELATIONS_PER_SLOT,
-  type Command,
-  type FromActive,
-  type HealthReport,
-  type ToActive,
-} from './messages.js';
+import type { Carried, Command, FromActive, HealthReport, ToActive } from './messages.js';
 import { type Frame, Stream, TRAFFIC, unknownSessionFrame } from './stream.js';
 
 /**
@@ -122,7 +116,7 @@ export class Relay {
 
   /** Passes a reply to the server that made the call, which may have been in an earlier epoch. */
   reply(reply: Carried<'reply'>): void {
-    const slot = Math.floor(reply.correlation / CORRELATIONS_PER_SLOT);
+    const slot = slotOfCorrelation(reply.correlation);
     const session = this.#bySlot.get(slot);
     if (session !== undefined) session.send(reply);
     else {

@@ -6,10 +6,10 @@ import type { EventLoop, Timer } from '../../../../runtime/support/event-loop.js
 import { Caller } from '../../application/caller.js';
 import type { SystemActor, SystemDefinition } from '../../define.js';
 import { APPLICATION, partitionsOf } from '../../messaging/addresses.js';
-import { CALLERS_PER_SLOT } from '../../messaging/call-header.js';
+import { CALLERS_PER_SLOT, CORRELATIONS_PER_SLOT } from '../../messaging/call-header.js';
 import { randomId } from '../table/client.js';
 import type { ActiveLink, LinkListener } from './active-link.js';
-import { type Carried, CORRELATIONS_PER_SLOT } from './messages.js';
+import type { Carried } from './messages.js';
 
 export interface RemoteParts {
   readonly definition: SystemDefinition;
