@@ -391,7 +391,9 @@ class Bootstrap {
     for (const [place, reply] of replies) {
       const its = 'failure' in reply ? undefined : reply.restore?.checksum;
       if (own === undefined || its === undefined || own === its) continue;
-      const remedy = 'keep one directory with data, and give the other servers empty ones';
+      const remedy =
+        "keep the directory whose 'actors' folder has the latest data, and give the other " +
+        'servers empty ones';
       throw usage(`${this.#given.dataDir} has data, and ${place} has other data: ${remedy}`);
     }
   }

@@ -2,29 +2,14 @@
  * Remembers which numbered calls a persistent driver has taken, and the replies that have not left
  * yet. Each write that follows a change has a row with all numbers and its own replies. Calls that
  * change no state therefore cause no write, and run again if a crash loses their replies.
- *
- * In a cluster, a reply that has left the driver may still be lost with its server. Its row
- * therefore stays until a later call of the same caller shows that the call has ended.
  */
 import { decodeCopying, encode } from '../../../../actors/codec/positional.js';
 import type { Address, Outgoing } from '../../../../actors/ports.js';
-import {
-  type CallerKey,
-  type CallNumbers,
-  callerKeyOf,
-  slotOfCorrelation,
-} from '../messaging/call-header.js';
-import { decodeMessage, type Refusal, STORED_MESSAGE_BYTES_MAX } from '../messaging/messages.js';
+import { type CallerKey, type CallNumbers, callerKeyOf } from '../messaging/call-header.js';
+import { STORED_MESSAGE_BYTES_MAX } from '../messaging/messages.js';
 import { ROW, rowKey, rowsOf } from '../storage/link-rows.js';
 import type { Row, RowKey } from '../storage/rows.js';
-
-/** A reply takes about this much in the row, in addition to its payload. */
-const REPLY_OVERHEAD_BYTES = 160;
-/**
- * One slow call keeps all later replies to its caller stored. A row is removed anyway once this
- * many newer ones exist. If a failover then loses one of its replies, that call times out.
- */
-const ROWS_MAX = 64;
+import { REPLY_OVERHEAD_BYTES, UnconfirmedReplies } from './unconfirmed-replies.js';
 
 interface CallerState {
   readonly id: number;
@@ -46,36 +31,34 @@ type StoredReply = [to: Address, correlation: number | null, payload: Uint8Array
 /** `version` grows with each write, so that a start finds the newest numbers. */
 type StoredRow = [version: number, callers: StoredCaller[], replies: StoredReply[]];
 
-interface CallRow {
+interface LoggedRow {
   readonly key: RowKey;
-  /** The row is needed until this many replies are delivered. */
+  /** The row's replies have left once this many have. */
   readonly end: number;
-  /** In a cluster, the callers of its replies, each with its last call at the time of the write. */
-  readonly callers: readonly (readonly [caller: CallerState, last: number])[];
+  /** How many reasons there are to keep the row: `end`, and each caller that may lack a reply. */
+  holds: number;
 }
 
 export class CallLog {
   /** The replies that the last incarnation may not have sent. */
   readonly loadedReplies: Outgoing[] = [];
-  readonly #isReplicated: boolean;
   readonly #callers = new Map<CallerKey, CallerState>();
+  /** Undefined on a single server. */
+  readonly #unconfirmed: UnconfirmedReplies<LoggedRow> | undefined;
   /** The replies that wait for the disk, and are in no row yet. */
   #unstored: Outgoing[] = [];
   /** How many replies have waited so far, and how many of those have left. */
   #waitedCount = 0;
   #sentCount = 0;
-  /**
-   * In a cluster, a reply counts as delivered only once a later write is committed. That is the
-   * only protection of a reply to a call that another driver has taken.
-   */
-  #deliveredCount = 0;
-  /** Oldest first. */
-  #rows: CallRow[] = [];
+  /** In a cluster, a reply has left this server once a later write is committed. */
+  #forwardedCount = 0;
+  /** The rows whose replies may not have left, oldest first. */
+  readonly #rows: LoggedRow[] = [];
   #version = 0;
   #hasChanged = false;
 
   constructor(rows: readonly Row[], { isReplicated }: { readonly isReplicated: boolean }) {
-    this.#isReplicated = isReplicated;
+    this.#unconfirmed = isReplicated ? new UnconfirmedReplies(this.#callers) : undefined;
     const stored = rowsOf(ROW.calls, rows).map(({ number, value }) => {
       return { key: rowKey(ROW.calls, '', number), row: decodeCopying(value) as StoredRow };
     });
@@ -85,11 +68,13 @@ export class CallLog {
     for (const [name, id, floor, taken] of callers) {
       this.#callers.set(name, { id, floor, taken, isInOrder: false });
     }
-    for (const { key, row } of stored)
-      this.#rows.push({ key, end: Number(isReplicated), callers: this.#callersOf(row) });
-    for (const [to, correlation, payload] of stored.flatMap(({ row }) => row[2])) {
-      const reply = correlation !== null && ({ rpc: 'reply', correlation } as const);
-      this.loadedReplies.push({ to, kind: 'custom', payload, ...reply });
+    for (const { key, row } of stored) {
+      const replies = row[2].map(([to, correlation, payload]): Outgoing => {
+        const reply = correlation !== null && ({ rpc: 'reply', correlation } as const);
+        return { to, kind: 'custom', payload, ...reply };
+      });
+      for (const reply of replies) this.loadedReplies.push(reply);
+      this.#addRow(key, Number(isReplicated), replies);
     }
   }
 
@@ -102,8 +87,6 @@ export class CallLog {
     const key = callerKeyOf(from, numbers);
     let caller = this.#callers.get(key);
     if (caller?.id !== id) {
-      // The calls of the server's earlier process have all ended.
-      if (caller !== undefined) caller.floor = Infinity;
       caller = { id, floor, taken: [], isInOrder: false };
       this.#callers.set(key, caller);
     }
@@ -145,48 +128,37 @@ export class CallLog {
   store(setRow: (key: RowKey, value: Uint8Array | undefined) => void): (() => void) | undefined {
     if (!this.#hasChanged) return undefined;
     const sentCount = this.#sentCount;
-    const delivered = this.#isReplicated ? this.#deliveredCount : sentCount;
-    const needless: RowKey[] = [];
-    this.#rows = this.#rows.filter(({ key, end, callers }, at, { length }) => {
-      const isAwaited =
-        length - at < ROWS_MAX && callers.some(([{ floor }, last]) => floor <= last);
-      if (isAwaited || end > delivered) return true;
-      needless.push(key);
-      return false;
-    });
+    const needless = this.#takeNeedlessRows();
     const version = ++this.#version;
-    const key = needless.pop() ?? rowKey(ROW.calls, '', version);
-    for (const other of needless) setRow(other, undefined);
+    const key = needless.pop()?.key ?? rowKey(ROW.calls, '', version);
+    for (const row of needless) setRow(row.key, undefined);
     const replies = storedReplies(this.#unstored);
+    this.#addRow(key, this.#waitedCount, this.#unstored);
+    this.#unstored = [];
+    // On a single server, the next write removes these replies.
+    this.#hasChanged = !this.#unconfirmed && (replies.length > 0 || this.#rows.length > 1);
     const callers = Array.from(this.#callers, ([name, { id, floor, taken }]): StoredCaller => {
       return [name, id, floor, taken];
     });
-    const row: StoredRow = [version, callers, replies];
-    this.#unstored = [];
-    this.#rows.push({ key, end: this.#waitedCount, callers: this.#callersOf(row) });
-    // On a single server, the next write removes these replies.
-    this.#hasChanged = !this.#isReplicated && (replies.length > 0 || this.#rows.length > 1);
-    setRow(key, encode(row));
+    setRow(key, encode([version, callers, replies] satisfies StoredRow));
     return () => {
-      this.#deliveredCount = sentCount;
+      this.#forwardedCount = sentCount;
     };
   }
 
-  #callersOf([, callers, replies]: StoredRow): CallRow['callers'] {
-    if (!this.#isReplicated) return [];
-    const slots = new Set<CallerKey>(replies.map(slotOfReply));
-    return callers.flatMap(([key, id, , taken]) => {
-      const caller = this.#callers.get(key);
-      return slots.has(key) && caller?.id === id ? [[caller, taken.at(-1) ?? 0] as const] : [];
-    });
+  #addRow(key: RowKey, end: number, replies: readonly Outgoing[]): void {
+    const row = { key, end, holds: 1 };
+    row.holds += this.#unconfirmed?.add(row, replies) ?? 0;
+    this.#rows.push(row);
   }
-}
 
-function slotOfReply([, correlation, payload]: StoredReply): number {
-  if (correlation !== null) return slotOfCorrelation(correlation);
-  return slotOfCorrelation(
-    (decodeMessage(payload)?.event as Refusal | undefined)?.correlation ?? 0,
-  );
+  #takeNeedlessRows(): LoggedRow[] {
+    const leftCount = this.#unconfirmed ? this.#forwardedCount : this.#sentCount;
+    const needed = this.#rows.findIndex(({ end }) => end > leftCount);
+    const released = this.#rows.splice(0, needed < 0 ? this.#rows.length : needed);
+    for (const row of this.#unconfirmed?.takeConfirmed() ?? []) released.push(row);
+    return released.filter((row) => --row.holds === 0);
+  }
 }
 
 /** If a crash loses a reply that did not fit into the row, its call times out. */

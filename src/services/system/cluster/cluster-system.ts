@@ -37,7 +37,6 @@ const DEACTIVATIONS = {
   handedOver: 'has handed the actors over',
   replaced: 'has stopped its actors, because another server has taken over',
   expired: 'has stopped its actors, because it could not commit for 3 s',
-  edited: "has stopped its actors, because the module's files have changed; restart this server",
 };
 
 export class ClusterSystem {

@@ -16,6 +16,8 @@ import { TENURE_CELLS, type Tenure } from './tenure.js';
 const STABLE_MS = 500;
 /** Steps are slow on probation, so it lasts longer while they keep coming, up to this time. */
 const PROBATION_MS_MAX = 3_000;
+/** A step that takes this long may hang, so the others no longer wait for it. */
+const STEP_MS_MAX = 1_000;
 
 /** A step that waits for its turn. */
 export interface WaitingStep {
@@ -74,17 +76,26 @@ export class Probation {
   /** Lets all steps run freely. */
   end(): void {
     if (this.#tenure.cells[TENURE_CELLS.isOnProbation] === 0) return;
-    this.#tenure.cells[TENURE_CELLS.isOnProbation] = 0;
     this.#running?.decide('run');
     this.#running = undefined;
-    for (const step of this.#waiting.take(Infinity)) step.decide('run');
+    this.#freeOthers();
     this.#tenure.note({ step: null });
+  }
+
+  /** The running step stays in the table until it returns, as it may still end the process. */
+  #freeOthers(): void {
+    this.#tenure.cells[TENURE_CELLS.isOnProbation] = 0;
+    for (const step of this.#waiting.take(Infinity)) step.decide('run');
   }
 
   #next(): void {
     let step = this.#waiting.shift();
     while (step?.hasLeft) step = this.#waiting.shift();
     this.#running = step;
-    this.#tenure.note({ step: step?.name ?? null }, () => step?.decide('run'));
+    this.#tenure.note({ step: step?.name ?? null }, () => {
+      if (step === undefined) return;
+      step.decide('run');
+      this.#tenure.after(STEP_MS_MAX, () => this.#running === step && this.#freeOthers());
+    });
   }
 }

@@ -37,7 +37,9 @@ const RETRY_MS = 5_000;
 
 /** The drivers of one epoch. They have loaded the module, and wait for their rows. */
 export interface Drivers extends RelayTarget {
-  /** Checks the rows, records a new version, and boots. After `stop`, `done` is ignored. */
+  /** A driver has crashed, and would restart with the code of another version, so it stays down. */
+  readonly isOutdated?: boolean;
+  /** Checks the rows, boots, and records a new version. After `stop`, `done` is ignored. */
   start(epoch: DriverEpoch, done: (error?: Error) => void): void;
   /** Starts no more promises, and waits for the running ones. */
   finishPromises(options: CloseOptions, done: () => void): void;
@@ -147,8 +149,9 @@ export class ClusterServer {
     this.#vacantSinceMs = vacancy && (this.#vacantSinceMs ?? nowMs);
     const vacantMs = nowMs - (this.#vacantSinceMs ?? nowMs);
     if (vacancy && !this.#cancelClaim && isTurnOf(view, this.#name, vacantMs)) this.#claim(vacancy);
-    else if (this.role === 'active' && shouldHandOver(view, this.#name, this.#version ?? '')) {
-      this.#handOver({});
+    else if (this.role === 'active') {
+      const version = this.#drivers?.isOutdated ? null : this.#version;
+      if (shouldHandOver(view, this.#name, version)) this.#handOver({});
     }
     this.#announce('ifChanged');
   }

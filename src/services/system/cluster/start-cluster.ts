@@ -5,6 +5,7 @@ import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { hashModule } from '../../../runtime/loader/module-hash.js';
 import { hasCode, usage } from '../../../runtime/support/errors.js';
 import { checkOptions, FUNCTION, NUMBER } from '../../../runtime/support/misspelt.js';
+import { queueMicrotask } from '../../../runtime/support/timers.js';
 import { checkJoinOptions, JOIN_OPTIONS } from '../../../store/bootstrap/join-check.js';
 import { type Content, GROUP_OPTIONS } from '../../../store/replicas/options.js';
 import { type OpenStoreOptions, openStore, type Store } from '../../../store/store.js';
@@ -90,7 +91,8 @@ function storeOptionsOf(options: SystemOptions): OpenStoreOptions {
   const onEvent = (event: SystemEvent): void => {
     // The application knows only its own actors, so it gets just the warnings of the store.
     if (event.type !== 'log' || (event.level !== 'warn' && event.level !== 'error')) return;
-    if (options.onEvent) options.onEvent(event);
+    // An exception in the listener must not interrupt a change of this server's role.
+    if (options.onEvent) queueMicrotask(() => options.onEvent?.(event));
     else if (!options.telemetry) console.error(`conclave: ${event.actor}: ${event.message}`);
   };
   return { ...given, onEvent };

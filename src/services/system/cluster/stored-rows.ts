@@ -120,7 +120,8 @@ export async function importDirectory(
 ): Promise<void> {
   adoptBackup(dataDir);
   const has = (name: string): boolean => existsSync(join(dataDir, name));
-  if (!has(ACTORS) || has(CLUSTER_FILE) || has(RESTORE_FILE) || hasStore(dataDir)) return;
+  const isPending = has(BACKUP_FILE) && has(RESTORE_FILE);
+  if (!(has(ACTORS) || has(LOG_IDS)) || has(CLUSTER_FILE) || isPending || hasStore(dataDir)) return;
   const directory = await DataDirectory.open(dataDir);
   try {
     const rows = rowsIn(dataDir, definition, options);

@@ -40,11 +40,8 @@ export const TENURE_CELLS = {
   length: 4,
 } as const;
 
-/**
- * `replaced`: another server has claimed the table. `expired`: the lease has ended. `edited`: a
- * driver would restart with the code of another version.
- */
-export type TenureEnd = 'replaced' | 'expired' | 'edited';
+/** `replaced`: another server has claimed the table. `expired`: the lease has ended. */
+export type TenureEnd = 'replaced' | 'expired';
 
 export interface TenureParts {
   readonly loop: EventLoop;

@@ -29,6 +29,7 @@ import { type DriverStart, type FromDriver, PROCESS_LOOP, VERDICTS } from './thr
 const POLL_MS = 5;
 /** Calls wait during this part of a handover. Unfinished messages continue on the next server. */
 const DRAIN_MS = 1_000;
+const EDITED = "the module's files have changed since this server started; restart the server";
 const NO_LIMITS = { timeoutMs: Infinity, signal: undefined };
 
 export interface ModuleParts {
@@ -47,12 +48,15 @@ interface DriverChannel {
 
 export class ThreadDrivers implements Drivers {
   opened!: OpenSystem;
+  isOutdated = false;
   readonly #parts: ModuleParts;
   readonly #channels = new Map<Address, DriverChannel>();
   /** Resolves when each driver has loaded the module. */
   readonly #loaded = Promise.withResolvers<void>();
   #loadedCount = 0;
   #booted!: Promise<void>;
+  /** A new version writes nothing until all its drivers have booted, so the old one can return. */
+  #heldWrites: (() => void)[] | undefined;
   #epoch: (Omit<DriverEpoch, 'rows'> & { readonly probation: Probation }) | undefined;
 
   /** Rejects with `ACTOR_FAILED`, or with `USAGE` if the module was edited since the start. */
@@ -87,14 +91,12 @@ export class ThreadDrivers implements Drivers {
       return;
     }
     for (const name of placements.keys()) this.#sendRows(name, rows.get(name), { isChecked });
-    const boot = (): void => void Atomics.sub(counters, SYSTEM_COUNTERS.loading, 1);
-    const recordOnceAccepted = (): void => {
-      if (Atomics.load(counters, SYSTEM_COUNTERS.loading) === 1) tenure.note({ version }, boot);
-      else tenure.after(POLL_MS, recordOnceAccepted);
-    };
-    if (isChecked) boot();
-    else recordOnceAccepted();
+    if (!isChecked) this.#heldWrites = [];
+    Atomics.sub(counters, SYSTEM_COUNTERS.loading, 1);
     this.#booted.then(async () => {
+      if (!isChecked) await new Promise<void>((done) => tenure.note({ version }, done));
+      for (const write of this.#heldWrites ?? []) write();
+      this.#heldWrites = undefined;
       done();
       // A partition answers a count once all its members have started.
       const partitions = [...placements].filter(([, { input }]) => input.partition);
@@ -225,7 +227,12 @@ export class ThreadDrivers implements Drivers {
   #receive(driver: Address, channel: DriverChannel, message: FromDriver): void {
     const { tenure, probation } = this.#epoch ?? {};
     if (message.type === 'write') {
-      tenure?.write(driver, message.rows, () => channel.port.postMessage(message.token));
+      const write = (): void => {
+        if (this.#channels.get(driver) !== channel) return;
+        tenure?.write(driver, message.rows, () => channel.port.postMessage(message.token));
+      };
+      if (this.#heldWrites === undefined) write();
+      else this.#heldWrites.push(write);
     } else if (message.type === 'step') {
       const decide: WaitingStep['decide'] = (verdict) => {
         Atomics.compareExchange(message.verdict, 0, VERDICTS.waiting, VERDICTS[verdict]);
@@ -240,7 +247,11 @@ export class ThreadDrivers implements Drivers {
 
   /** A new thread has loaded the module from its files, which may now have another version. */
   async #restart(driver: Address, channel: DriverChannel): Promise<void> {
-    if (await hasChanged(this.#parts.hash)) this.#epoch?.tenure.fail('edited');
+    if (await hasChanged(this.#parts.hash)) {
+      this.isOutdated = true;
+      this.opened.system.warn('system_files_changed', `'${driver}' cannot restart: ${EDITED}`, {});
+      return;
+    }
     this.#readRows(driver, (sections) => {
       if (this.#channels.get(driver) !== channel) return;
       this.#sendRows(driver, sections, { isChecked: true });
@@ -276,6 +287,5 @@ export class ThreadDrivers implements Drivers {
 const SKIPS = { skipIncompatible: true };
 
 async function assertUnchanged({ hash }: ModuleParts): Promise<void> {
-  if (!(await hasChanged(hash))) return;
-  throw usage("the module's files have changed since this server started; restart the server");
+  if (await hasChanged(hash)) throw usage(EDITED);
 }

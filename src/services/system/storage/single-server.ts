@@ -4,7 +4,11 @@ import { join } from 'node:path';
 import { CLUSTER_FILE } from '../../../runtime/storage/directory/data-directory.js';
 import { hasLayout } from '../../../runtime/storage/files/layout-file.js';
 import { usage } from '../../../runtime/support/errors.js';
-import { BACKUP_FILE, removePendingRestore } from '../../../store/backup/pending-restore.js';
+import {
+  BACKUP_FILE,
+  RESTORE_FILE,
+  removePendingRestore,
+} from '../../../store/backup/pending-restore.js';
 import { unusedLogs } from './unused-state.js';
 
 /** Call this while the directory is locked. Throws `USAGE`. */
@@ -16,5 +20,5 @@ export function claimForSingleServer(dataDir: string): void {
     throw usage(`${dataDir} has the data of a cluster; ${remedy}`);
   }
   // An earlier start with `join` found no cluster. Its copy of the logs is about to be outdated.
-  if (isPending) removePendingRestore(dataDir);
+  if (isPending || existsSync(join(dataDir, RESTORE_FILE))) removePendingRestore(dataDir);
 }

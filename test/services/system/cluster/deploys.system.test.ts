@@ -31,6 +31,10 @@ const MODULES = {
   v1: shop('open'),
   unfit: shop('ready'),
   v2: shop('ready', rename('open', 'ready')),
+  broken: shop('ready', rename('open', 'ready')).replace(
+    'actors: {}',
+    'actors: { till: { machine: createMachine({ context: () => missing }), persist: true } }',
+  ),
   back: shop('open', rename('ready', 'open')),
 };
 const FOREVER = { timeoutMs: Infinity };
@@ -138,6 +142,26 @@ repeatTest('a rollback is a deploy, and a lost server is replaced', async (t) =>
     system.families.order.count(FOREVER),
   );
   t.has(counts, { total: 2, states: { open: 2 } });
+});
+
+repeatTest('a version whose actor cannot boot leaves the old one serving', async (t) => {
+  const cluster = await clusterOf(t, MODULES);
+  await createOrder(cluster.folder, 'a', 'old');
+  const [a, b, c] = (await cluster.startAll('v1')) as [Server, Server, Server];
+  const upgraded: Server[] = [];
+  for (const server of [a, b]) {
+    await server.close();
+    upgraded.push(cluster.start(server.name, 'broken'));
+    // The second one may already fail during its start.
+    await upgraded.at(-1)?.started().catch(Object);
+  }
+  const hasFailed = (server: Server) =>
+    server.run(({ notes }) => notes.warnings.join().includes('missing')).catch(() => true);
+  await until(async () => (await Promise.all(upgraded.map(hasFailed))).includes(true));
+  const state = await c.run(async ({ system, FOREVER }) => {
+    return (await system.families.order.get('old').getSnapshot(FOREVER)).value;
+  });
+  t.equal(state, 'open');
 });
 
 repeatTest('two directories with data are refused, and stay usable', async (t) => {

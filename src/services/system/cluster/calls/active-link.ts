@@ -10,7 +10,7 @@ import type { Asker } from '../../application/snapshot-reader.js';
 import type { Question } from '../../threads/feed.js';
 import { type Cancel, randomId } from '../table/client.js';
 import type { Carried, Command, FromActive, HealthReport, ToActive } from './messages.js';
-import type { Relay } from './relay.js';
+import { type Relay, SILENCE_MS_MAX } from './relay.js';
 import { type Frame, isUnknownSession, Stream, TRAFFIC } from './stream.js';
 
 /** The health of a server that has been silent for this long is unknown. */
@@ -109,7 +109,12 @@ export class ActiveLink {
   }
 
   tick(): void {
-    this.#session?.stream?.tick();
+    const { stream } = this.#session ?? {};
+    if (stream === undefined) return;
+    // A stream keeps all that it has sent. A new session has only the requests that still wait.
+    const silentMs = this.#parts.loop.elapsedMs() - stream.heardMs;
+    if (silentMs > SILENCE_MS_MAX) this.#open(undefined);
+    else stream.tick();
   }
 
   close(reason: Error): void {

@@ -23,7 +23,7 @@ import { type Frame, Stream, TRAFFIC, unknownSessionFrame } from './stream.js';
  * A session ends after this silence, or if its backlog keeps growing above this size. Its server
  * opens a new session, and repeats its requests.
  */
-const SILENCE_MS_MAX = 10_000;
+export const SILENCE_MS_MAX = 10_000;
 const BACKLOG_BYTES_MAX = limit('system.backlogBytes', 512 * 1024 * 1024, [512, 4096]);
 /** This many replies wait for a server without a session. Further ones are dropped. */
 const PARKED_REPLIES_MAX = 65_536;
