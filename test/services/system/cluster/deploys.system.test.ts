@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file } from 'tap';
+import type { RaftStatus as Status } from '../../../../machines/raft/effects.js';
 import { checkDeploy, startSystem } from '../../../../src/services/system/index.js';
 import { repeatTest, test } from '../../../repeats.js';
 import { until } from '../../../until.js';
@@ -137,6 +138,15 @@ repeatTest('a rollback is a deploy, and a lost server is replaced', async (t) =>
   const replacement = cluster.start('c', 'back');
   await active.run(({ system }) => system.admin().replace('c', 'c'));
   await replacement.started();
+  await until(() =>
+    active.run(async ({ system }) => {
+      const [{ replicas }] = (await system.admin().status()).groups;
+      return replicas.every(({ status }: { status: Status | null }) => {
+        const { voters = [], outgoing = [] } = status?.configuration ?? {};
+        return voters.length === 3 && outgoing.length === 0 && voters.includes(status?.id ?? '');
+      });
+    }),
+  );
   await active.kill();
   const counts = await replacement.run(({ system, FOREVER }) =>
     system.families.order.count(FOREVER),
