@@ -73,7 +73,7 @@ const ENDS_OF_GUARANTEES = `
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/jobs/job-runner.ts WAITING_EVENTS_MAX
   src/services/durable/xstate/stored-delays.ts RETIRED_MAX
-  src/services/system/calls/call-log.ts ROWS_MAX
+  src/services/system/calls/unconfirmed-replies.ts CALLER_BYTES_MAX
   src/services/system/cluster/calls/relay.ts PARKED_REPLIES_MAX
 `;
 

@@ -404,14 +404,14 @@ class Bootstrap {
     assertRestoreFits(dataDir, restore, { content: workload?.content, shards });
     const isCopy = this.#self.restore === undefined;
     if (isCopy) {
-      if (!this.#hasCopied) warn(`copying the restored backup from ${from}`);
+      if (!this.#hasCopied) warn(`copying the initial data from ${from}`);
       this.#hasCopied = true;
       const place = this.#places.get(from) as Place;
       const ask = (question: object, ms: number) => askPlace(this.#transport, place, question, ms);
       try {
         await copyRestore(dataDir, restore, ask, signal);
       } catch (error) {
-        this.#reportWaiting(`cannot copy the restored backup from ${from}: ${messageOf(error)}`);
+        this.#reportWaiting(`cannot copy the initial data from ${from}: ${messageOf(error)}`);
         return undefined;
       }
     }
