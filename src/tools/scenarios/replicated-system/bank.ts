@@ -15,9 +15,9 @@ export interface Account {
   readonly history: readonly number[];
 }
 
-export const NEW_ACCOUNT: Account = { balance: 0, history: [] };
+const NEW_ACCOUNT: Account = { balance: 0, history: [] };
 
-export interface Transfer {
+interface Transfer {
   readonly type: 'transfer' | 'credit';
   readonly id: number;
   readonly to: Address;

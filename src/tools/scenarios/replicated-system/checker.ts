@@ -106,7 +106,7 @@ export class BankChecker {
   onEffect(account: Address, { length }: Statement, what: string): void {
     const stored = this.#historyOf(account).length;
     if (length <= stored) return;
-    const problem = `${what} shows step ${length} of '${account}', but the table has only ${stored}`;
+    const problem = `${what} shows step ${length} of '${account}', but the table has ${stored}`;
     this.#sim.violate('system.committed', problem);
   }
 

@@ -94,7 +94,7 @@ class BankRun {
         return (unanswered() ?? checker.unfinished()) === undefined;
       },
       describe: () =>
-        unanswered() ? `L8: ${unanswered()} has no answer` : `L33: ${checker.unfinished()}`,
+        unanswered() ? `L8: ${unanswered()} has not ended` : `L33: ${checker.unfinished()}`,
       check: () => checker.checkTotal(),
       counters: () => ({ 'system.requests': this.#lastId, 'system.epochs': checker.table.epoch }),
     };

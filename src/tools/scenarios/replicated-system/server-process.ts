@@ -59,9 +59,10 @@ export class ServerProcess {
     return this.server !== undefined && !this.#isLeaving && !this.main.isOver;
   }
 
-  /** Describes a request that has no answer yet. */
+  /** Describes a request, a start or a shutdown that has not ended. */
   unanswered(): string | undefined {
-    return this.#pending.values().next().value?.text;
+    const isReady = this.isServing && ['standby', 'active'].includes(this.server?.role ?? '');
+    return isReady ? this.#pending.values().next().value?.text : `the restart of ${this.name}`;
   }
 
   kill(): void {
