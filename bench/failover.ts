@@ -5,6 +5,7 @@
  * defaults and once with a short timeout. Each system's needless elections show the price of its
  * speed.
  */
+import { availableParallelism } from 'node:os';
 import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
 import { ELECTION_BETWEEN_MS, SILENCE_MICROS } from '../src/store/replicas/options.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
@@ -24,7 +25,7 @@ import {
   inTurn,
   MAIN_CASES,
   ROUND_MS,
-  recoveringTogether,
+  caseByCase,
   type Schedule,
 } from './peers/failover-schedules.js';
 import type { Subject } from './peers/failover-trial.js';
@@ -126,7 +127,7 @@ const possible = (cases: readonly FailoverCase[]): FailoverCase[] =>
 const OVERVIEW: Phase = {
   weight: 1,
   msMin: 0,
-  run: trialPhase(recoveringTogether, (sandbox, context) =>
+  run: trialPhase(caseByCase, (sandbox, context) =>
     startAll(possible(MAIN_CASES), sandbox, context),
   ),
 };
@@ -140,6 +141,18 @@ const CALM: Phase = {
       startAll(possible([CASES.killed, CASES.stopped, CASES.frozen]), sandbox, context),
     ]);
     return [subjectOf(CASES.thread, single), ...subjects];
+  }),
+};
+
+const BUSY: Phase = {
+  weight: 3,
+  msMin: 15_000,
+  run: trialPhase(inTurn, async (sandbox, context) => {
+    const subjects = await startAll([CASES.busy], sandbox, context);
+    for (let core = 0; core < availableParallelism() / 2; core++) {
+      sandbox.spawn([process.execPath, '--eval', 'for (;;);']);
+    }
+    return subjects;
   }),
 };
 
@@ -192,7 +205,7 @@ async function loadRows(context: RunContext): Promise<Row[]> {
 
 function phasesOf({ isOverview, quick }: RunContext): Phase[] {
   if (isOverview) return [OVERVIEW];
-  return quick || !SENDS_SIGNALS ? [CALM] : [CALM, AFTER_HICCUPS, AGAIN, OWN_SERVER];
+  return quick || !SENDS_SIGNALS ? [CALM] : [CALM, BUSY, AFTER_HICCUPS, AGAIN, OWN_SERVER];
 }
 
 /** The load counts toward the time budget, and gets at most a third of it. */
@@ -372,7 +385,7 @@ export const failover: Benchmark = {
     goal('etcd', CASES.killed, 1 / 20),
     goal('etcd', CASES.stopped, 1),
     goal('etcd', CASES.frozen, 0.6),
-    ...[CASES.killed, CASES.frozen, CASES.afterPause].map((it) => goal('tuned etcd', it, 1)),
+    ...[CASES.killed, CASES.busy, CASES.frozen, CASES.afterPause].map((it) => goal('tuned etcd', it, 1)),
   ],
   configuration: (context) => ({
     servers: withLatency(`${context.option('nodes')} processes`, context),

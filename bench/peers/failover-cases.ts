@@ -74,6 +74,7 @@ async function stallOneSync(deployment: Deployment, sandbox: Sandbox): Promise<v
 export const CASES = {
   thread: { name: 'thread', label: 'thread dies (one process)', fault: 'thread' },
   killed: { name: 'SIGKILL', label: 'killed (SIGKILL)', fault: 'SIGKILL', timesElection: true },
+  busy: { name: 'SIGKILL when busy', label: 'killed, half of the cores busy', fault: 'SIGKILL' },
   stopped: { name: 'SIGTERM', label: 'stopped (SIGTERM)', fault: 'SIGTERM' },
   frozen: { name: 'SIGSTOP', label: 'frozen (SIGSTOP)', fault: 'SIGSTOP', timesElection: true },
   afterPause: {

@@ -56,10 +56,11 @@ export const inTurn: Schedule = async (subjects, { budget, context }) => {
 };
 
 /**
- * Like `inTurn`, but the overview saves time by letting all systems recover at once, before each
- * round. The freezes come first, because a restart causes delays that followers learn.
+ * Like `inTurn`, but gives each case of the overview its share of the time. The freezes come first,
+ * because a restart causes delays that followers learn. For the same reason, the systems recover one
+ * at a time.
  */
-export const recoveringTogether: Schedule = async (subjects, { budget, context }) => {
+export const caseByCase: Schedule = async (subjects, { budget, context }) => {
   const cases = [...new Set(subjects.map((it) => it.case))].reverse();
   const recoveries = new Map<Deployment, Recover>();
   const fail = async (subject: Subject): Promise<void> => {
@@ -79,15 +80,15 @@ export const recoveringTogether: Schedule = async (subjects, { budget, context }
       // A case may exceed its share to reach a verdict, but leaves a round for the next case.
       const spareMs = budget.remainingMs - (each === cases.at(-1) ? 0 : roundMs);
       if (trials() > 0 && roundMs > (trials() < TRIALS_MIN ? spareMs : endMs - startMs)) break;
-      await Promise.all(
-        rivals.map(async (subject) => {
-          await recoveries.get(subject.deployment)?.();
-          if (isEarly(subject)) await fail(subject);
-        }),
-      );
+      const recover = async (subjects: readonly Subject[]): Promise<void> => {
+        for (const { deployment } of subjects) await recoveries.get(deployment)?.();
+      };
+      const [early, others] = [rivals.filter(isEarly), rivals.filter((it) => !isEarly(it))];
+      await recover(early);
+      await Promise.all([...early.map(fail), recover(others)]);
       // A restart can be slow, and the overview discards a benchmark that overruns its time.
       if (each === cases.at(-1) && trials() > 0 && budget.remainingMs === 0) return;
-      for (const subject of rivals) if (!isEarly(subject)) await fail(subject);
+      for (const subject of others) await fail(subject);
       roundMs = performance.now() - startMs;
     }
   }

@@ -97,6 +97,7 @@ export const STEPS: readonly Step[] = [
     omitted: /, CPU$/,
   },
   sized('families', 400, '--duration 28s', '--quick'),
+  sized('replicated', 480, '--duration 21s', '--quick'),
   sized('memory', 180, '--option keys=100000', '--option keys=5000'),
   sized('restart', 150, '--quick', '--option keys=5000'),
   sized('amplification', 120, '--option megabytes=100', '--quick'),
