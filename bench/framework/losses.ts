@@ -18,6 +18,7 @@ const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
   [/^conclave: SET, (\d+\/s).*/, 'writes at $1'],
   [/^conclave: idle, (.*)/, 'idle $1'],
   [/^conclave: SIGKILL, .*/, 'failover after a kill'],
+  [/^conclave: SIGKILL when busy, .*/, 'failover after a kill on a busy machine'],
   [/^conclave: SIGTERM, .*/, 'failover after a planned stop'],
   [/^conclave: SIGSTOP, .*/, 'failover after a freeze'],
   [/^conclave: SIGSTOP again, .*/, 'failover 1 s after a short freeze'],
