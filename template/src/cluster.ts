@@ -1,5 +1,6 @@
 // Runs main.ts as three servers on this machine, and restarts a server that was killed.
 import { type ChildProcess, spawn } from 'node:child_process';
+import { createInterface } from 'node:readline';
 import type { SystemHealth } from 'conclave/system';
 
 const KILL = process.platform === 'win32' ? 'taskkill /f /pid' : 'kill -9';
@@ -21,12 +22,15 @@ let isStopping = false;
 function start(setting: (typeof settings)[number]): void {
   if (isStopping) return;
   const env = { ...process.env, ...setting, JOIN };
-  const server = spawn(process.execPath, ['src/main.ts'], { env, stdio: 'inherit' });
+  const server = spawn(process.execPath, ['src/main.ts'], { env });
+  for (const input of [server.stdout, server.stderr]) {
+    createInterface({ input }).on('line', (line) => console.log(`${setting.SERVER_NAME}: ${line}`));
+  }
   servers.set(setting.PORT, server);
-  server.on('exit', (code) => {
+  server.on('close', (code) => {
     if (isStopping) return;
-    // An uncaught error, such as a port that is in use, would only recur.
-    if (code === 1) {
+    // An error at the first start, such as a port that is in use, would only recur.
+    if (code === 1 && activePid === undefined) {
       console.error(`${setting.SERVER_NAME} has failed, and will not restart.`);
       process.exitCode = 1;
     } else {

@@ -52,21 +52,26 @@ function failure(error: Error & { code?: string; reason?: RejectionReason }): [n
 
 const server = createServer(async (request, response) => {
   const [status, body] = await handle(request).catch(failure);
+  // A client that keeps its connection busy would keep a stopping server alive.
+  if (!server.listening) response.setHeader('connection', 'close');
   response.writeHead(status, { 'content-type': 'application/json' });
   response.end(`${JSON.stringify(body)}\n`);
 });
 
 server.listen(Number(PORT), '127.0.0.1', () => {
   const order = `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders/A`;
-  console.log(`The shop is running. Try:
-  curl -X POST -H "Idempotency-Key: item-1" "${order}/add?cents=300"
-  curl -X POST "${order}/pay"
-  curl "${order}"`);
+  const requests = [
+    `curl -X POST -H "Idempotency-Key: item-1" "${order}/add?cents=300"`,
+    `curl -X POST "${order}/pay"`,
+    `curl "${order}"`,
+  ];
+  console.log(['The shop is running. Try:', ...requests.slice(0, JOIN ? 1 : 3)].join('\n  '));
 });
 
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => {
-    server.close();
-    void system.close();
+    // The requests in flight finish before the system closes.
+    server.close(() => void system.close());
+    setTimeout(() => server.closeAllConnections(), 10_000).unref();
   });
 }

@@ -1,5 +1,6 @@
 /** Creates projects with `conclave init` from each form of installation, and uses them. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import {
   cpSync,
@@ -105,8 +106,17 @@ test('its server applies a key once, and stops when npm gets SIGTERM', NO_TIMEOU
     t.same(await add(url, 'a', 500), [400, undefined], 'the key belongs to another event');
     t.same(await add(url, '', 500), [400, undefined], 'the key is empty');
     const closed = once(npm, 'close');
+    const exited = once(npm, 'exit');
+    // These clients keep their connections busy until the server refuses them.
+    const statuses = new Set();
+    const call = async () => {
+      for (;;) statuses.add((await add(`${url}-busy`, randomUUID(), 1))[0]);
+    };
+    const calling = Promise.allSettled([call(), call(), call()]);
+    await until(() => statuses.size > 0);
     npm.kill('SIGTERM');
-    t.same(await once(npm, 'exit'), [0, null]);
+    await calling;
+    t.same([await exited, [...statuses]], [[0, null], [200]]);
     await t.rejects(fetch(url));
     if (t.passing()) await closed;
   });
