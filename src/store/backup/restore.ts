@@ -1,5 +1,12 @@
 /** `restore()` and `verifyBackup()`, which `conclave restore` calls. */
-import { createReadStream, existsSync, readdirSync, rmdirSync, statSync } from 'node:fs';
+import {
+  createReadStream,
+  existsSync,
+  readdirSync,
+  rmdirSync,
+  type Stats,
+  statSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import {
   ACTORS,
@@ -165,16 +172,21 @@ function assertUnused(dataDir: string): void {
 /** Returns the path of a regular file, or a stream. */
 function sourceOf(options: VerifyOptions): VerifyOptions['from'] {
   const from = options?.from;
-  if (typeof from === 'string') return isPipe(from) ? contentsOf(from) : from;
+  if (typeof from === 'string') {
+    const stats = statsOf(from);
+    if (!stats?.isDirectory()) return stats?.isFIFO() ? contentsOf(from) : from;
+    const remedy = 'to restore the backup of a system, start the system in a copy of that folder';
+    throw usage(`${from} is a folder, and the backup of a store is a file; ${remedy}`);
+  }
   if (typeof from?.[Symbol.asyncIterator] === 'function') return from;
   throw usage("'from' must be the path of a backup, or a readable stream");
 }
 
-function isPipe(path: string): boolean {
+function statsOf(path: string): Stats | undefined {
   try {
-    return statSync(path).isFIFO();
+    return statSync(path);
   } catch {
     // `verifyFile` reports why the path cannot be read.
-    return false;
+    return undefined;
   }
 }

@@ -96,9 +96,9 @@ export function decide(
   const member = others.find(([, { cluster }]) => cluster !== null);
   if (member !== undefined && self.restore !== undefined && member[1].cluster !== self.consent) {
     return wait(
-      `this server holds restored or recovered data, but ${member[0]} belongs to cluster ` +
+      `this server holds restored or imported data, but ${member[0]} belongs to cluster ` +
         `${member[1].cluster}, which may have newer writes. To keep that cluster, check that it ` +
-        "still serves, and move this server's data directory aside. To keep the restored data, " +
+        "still serves, and move this server's data directory aside. To keep this data, " +
         'back up that cluster if it serves, stop its servers, and move their directories aside',
     );
   }

@@ -57,7 +57,9 @@ export interface SystemHealth<Actor extends string = string, Family extends stri
     /** The name of this server, and the version of its module. */
     readonly server: string;
     readonly version: string;
-    /** The same for the server that runs the actors. Undefined during a failover. */
+    /** False while this server has not loaded its version, as after an edit of the files. */
+    readonly canRunActors: boolean;
+    /** The name and version of the server that runs the actors. Undefined during a failover. */
     readonly active: { readonly server: string; readonly version: string } | undefined;
   };
 }

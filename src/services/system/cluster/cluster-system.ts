@@ -223,6 +223,7 @@ export class ClusterSystem {
       cluster: {
         server: this.#name,
         version,
+        canRunActors: role !== 'idle',
         active: report && { server, version: activeVersion },
       },
     };

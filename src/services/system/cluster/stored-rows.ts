@@ -89,21 +89,26 @@ export function checkRows(
   options: CheckOptions,
 ): void {
   checkUnclaimedRows(definition, rows, options);
-  for (const [driver, spec] of persistentDriversOf(definition)) {
-    const owner = ownerOf(driver);
+  const drivers = [...persistentDriversOf(definition)];
+  for (const [owner, own] of Map.groupBy(drivers, ([driver]) => ownerOf(driver))) {
+    const [first, spec] = own[0] as [Address, SystemActor];
     const loader = new StateLoader(spec, { isDeploy: true, unixMs });
-    const records = recordsIn(rows.get(driver) ?? []);
+    const recordsOf = (driver: Address) => recordsIn(rows.get(driver) ?? []);
     try {
-      if (owner === driver) {
-        const record = liveRows(owner, records).get(owner);
+      if (first === owner) {
+        const record = liveRows(owner, recordsOf(owner)).get(owner);
         if (record !== undefined) loader.loadActor(owner, record);
       } else if (!options.skipIncompatible) {
-        const members = loadMembers(owner, loader, records);
-        if (members.misfits.length > 0)
-          throw unloadableError(owner, members, members.misfits.length);
+        const unfit = own
+          .values()
+          .map(([driver]) => loadMembers(owner, loader, recordsOf(driver)))
+          .filter(({ misfits }) => misfits.length > 0)
+          .toArray();
+        const count = unfit.reduce((sum, { misfits }) => sum + misfits.length, 0);
+        if (unfit[0] !== undefined) throw unloadableError(owner, unfit[0], count);
       }
     } catch (cause) {
-      throw refusal(`actor '${driver}'`, cause as Error);
+      throw refusal(`actor '${owner}'`, cause as Error);
     }
   }
 }

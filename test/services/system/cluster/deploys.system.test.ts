@@ -190,6 +190,15 @@ repeatTest('two directories with data are refused, and stay usable', async (t) =
   t.match(members, [{ key: 'first' }, { key: 'third' }]);
 });
 
+test('a refused import counts the members of all partitions', async (t) => {
+  const { folder } = await clusterOf(t, MODULES);
+  const { system, orders } = await singleServer(folder, 'v1', 'a');
+  for (let key = 0; key < 30; key++) await orders.get(`${key}`).send({ type: 'look' }, FOREVER);
+  await system.close();
+  const options = { module: join(folder, 'unfit.mjs'), dataDir: join(folder, 'a') };
+  await t.rejects(startSystem({ ...options, join: ['127.0.0.1:1'] }), /cannot load 30 of its/);
+});
+
 test('options that do not fit a cluster are refused', async (t) => {
   const { folder } = await clusterOf(t, MODULES);
   const start = (options: object) => {
