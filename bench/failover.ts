@@ -21,11 +21,11 @@ import { summarise } from './framework/statistics.js';
 import { CASES, type FailoverCase, stallableIn } from './peers/failover-cases.js';
 import {
   backToBack,
+  caseByCase,
   inRounds,
   inTurn,
   MAIN_CASES,
   ROUND_MS,
-  caseByCase,
   type Schedule,
 } from './peers/failover-schedules.js';
 import type { Subject } from './peers/failover-trial.js';
@@ -385,7 +385,9 @@ export const failover: Benchmark = {
     goal('etcd', CASES.killed, 1 / 20),
     goal('etcd', CASES.stopped, 1),
     goal('etcd', CASES.frozen, 0.6),
-    ...[CASES.killed, CASES.busy, CASES.frozen, CASES.afterPause].map((it) => goal('tuned etcd', it, 1)),
+    ...[CASES.killed, CASES.busy, CASES.frozen, CASES.afterPause].map((it) =>
+      goal('tuned etcd', it, 1),
+    ),
   ],
   configuration: (context) => ({
     servers: withLatency(`${context.option('nodes')} processes`, context),

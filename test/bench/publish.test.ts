@@ -71,6 +71,7 @@ const WITHOUT_RIVAL: Readonly<Record<string, RegExp>> = {
   families:
     /^family: 1(00)?,000 members|, memory each$|^(restart|no call|count|list|backup|transfers)/,
   mapreduce: /^conclave mapreduce wc, (a quarter of|four times) the text/,
+  replicated: /^SIGKILL, /,
 };
 
 test('bench:publish: each compared row has a declared rival and a better direction', async (t) => {

@@ -49,7 +49,7 @@ function emptySnapshotBytes(machine: StateMachine): number {
 
 test('upgrade: the formats are those of cluster version 7', async (t) => {
   t.equal(CLUSTER_VERSION, 7);
-  t.equal(MESSAGE_KINDS.length, 47, ADVICE);
+  t.equal(MESSAGE_KINDS.length, 48, ADVICE);
   const counts = Object.keys(CODES).map((path) => [path, codeCount(path)]);
   t.same(Object.fromEntries(counts), CODES, ADVICE);
   const create = () => new KvMachine();

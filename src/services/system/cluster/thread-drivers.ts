@@ -249,7 +249,7 @@ export class ThreadDrivers implements Drivers {
   async #restart(driver: Address, channel: DriverChannel): Promise<void> {
     if (await hasChanged(this.#parts.hash)) {
       this.isOutdated = true;
-      this.opened.system.warn('system_files_changed', `'${driver}' cannot restart: ${EDITED}`, {});
+      this.opened.system.warn('notice', `'${driver}' cannot restart: ${EDITED}`, {});
       return;
     }
     this.#readRows(driver, (sections) => {
