@@ -3,6 +3,7 @@
 import type { ResourceLimits } from '../host/actor-thread-pool.js';
 import { DEFAULT_SUPERVISION } from '../host/supervision.js';
 import type { ActorSpec, ActorSystemOptions, ThreadOptions } from '../host/system-options.js';
+import { usage } from '../support/errors.js';
 import { BOOLEAN, checkOptions, type NamesOf, STRING } from '../support/misspelt.js';
 
 export const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
@@ -61,9 +62,16 @@ const LIMITS: NamesOf<ResourceLimits> & { codeRangeSizeMb: 0 } = {
   codeRangeSizeMb: 0,
 };
 
-/** Throws `USAGE` for unknown names in the nested options of a thread. */
+/** V8 aborts the whole process if a new thread's first objects do not fit into its heap. */
+const HEAP_MB_MIN = 4;
+
+/** Throws `USAGE` for unknown names in the nested options of a thread, and for a tiny heap. */
 export function checkThreadOptions({ limits, supervision }: ThreadOptions): void {
   checkOptions('limits', limits, LIMITS);
+  const heapMb = limits?.maxOldGenerationSizeMb ?? 0;
+  if (heapMb > 0 && heapMb < HEAP_MB_MIN) {
+    throw usage(`limits.maxOldGenerationSizeMb is too small for any thread: ${heapMb}; try 64`);
+  }
   checkOptions('supervision', supervision, DEFAULT_SUPERVISION);
 }
 

@@ -52,7 +52,7 @@ test('host: a thread that dies before it has its actors is a failed start, with 
   const system = await ActorSystem.start();
   t.teardown(() => system.close());
   const actor = { name: 'a', module: new URL('../../fixtures/unruly-actor.js', import.meta.url) };
-  await t.rejects(system.spawn({ ...actor, limits: { maxOldGenerationSizeMb: 1 } }), {
+  await t.rejects(system.spawn({ ...actor, limits: { maxOldGenerationSizeMb: 4 } }), {
     code: 'ACTOR_FAILED',
     message: /its thread could not be started: .*memory/,
   });

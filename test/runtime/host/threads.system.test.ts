@@ -36,9 +36,11 @@ test('threads: they start despite process-wide flags, with and without a loader'
 test('threads: one that cannot start says why, and what to do', async (t) => {
   const system = await ActorSystem.start({});
   t.teardown(() => system.close());
-  const limits = { maxOldGenerationSizeMb: 1 };
+  const limits = { maxOldGenerationSizeMb: 4 };
   const small = system.spawn({ name: 'a', module: ECHO, limits });
   await t.rejects(small, { code: 'ACTOR_FAILED', message: /memory|heap/ });
+  const tiny = { name: 'a', module: ECHO, limits: { maxOldGenerationSizeMb: 1 } };
+  await t.rejects(async () => system.spawn(tiny), { code: 'USAGE', message: /too small/ });
 
   const directory = t.testdir({
     'task.cjs': "module.exports = async () => (await import('./part.mjs')).default;",
