@@ -57,8 +57,8 @@ export const inTurn: Schedule = async (subjects, { budget, context }) => {
 
 /**
  * Like `inTurn`, but gives each case of the overview its share of the time. The freezes come first,
- * because a restart causes delays that followers learn. For the same reason, the systems recover one
- * at a time.
+ * because a restart causes delays that followers learn. For the same reason, the systems recover
+ * one at a time.
  */
 export const caseByCase: Schedule = async (subjects, { budget, context }) => {
   const cases = [...new Set(subjects.map((it) => it.case))].reverse();

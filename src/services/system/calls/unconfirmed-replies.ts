@@ -1,6 +1,6 @@
 /**
- * In a cluster, a reply may still be on its way to another server when the active one fails. Its row
- * therefore stays until a later call of that server shows that the answered call has ended.
+ * In a cluster, a reply may still be on its way to another server when the active one fails. Its
+ * row therefore stays until a later call of that server shows that the answered call has ended.
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Outgoing } from '../../../../actors/ports.js';
