@@ -1,5 +1,6 @@
 /** Data that only an earlier release could write, and that the usual recordings lack. */
-import { readFileSync, rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { restore, startStore } from '../../../src/entry/lazy.js';
@@ -24,23 +25,34 @@ test('0.3.0: a value beyond the size limit is restored whole', async (t) => {
   t.ok(await clerk.delete('{a}large'));
 });
 
+const RESUME = `import { readFileSync } from 'node:fs';
+import { startStore } from '${new URL('../../../src/entry/lazy.js', import.meta.url)}';
+await using store = await startStore({ dataDir: 'cursor-data', replicas: 1 });
+const clerk = store.clerk();
+await clerk.append('k', 'x');
+// Only a log that the leader has converted keeps a replaced value of this size, and only for a
+// prefix that a watch has registered since.
+await clerk.watch({ prefix: 'k' }).next();
+await clerk.put('k', 'x'.repeat(5_000_000));
+await clerk.delete('k');
+const cursor = readFileSync('cursor', 'utf8');
+for await (const { type, value } of clerk.watch({ prefix: 'k', cursor })) {
+  if (type === 'synced') break;
+  console.log(String(value?.length));
+}`;
+
 // After the cursor, the change log has a put in the snapshot, and an append in the log.
 test('0.4.0: a cursor resumes with all its values', async (t) => {
-  await using store = await startStore({ dataDir: join(root, 'cursor-data'), replicas: 1 });
-  const clerk = store.clerk();
-  await clerk.append('k', 'x');
-  // Only a log that the leader has converted keeps a replaced value of this size, and only for a
-  // prefix that a watch has registered since.
-  await clerk.watch({ prefix: 'k' }).next();
-  await clerk.put('k', 'x'.repeat(5_000_000));
-  await clerk.delete('k');
-  const cursor = readFileSync(join(root, 'cursor'), 'utf8');
-  const lengths: (number | undefined)[] = [];
-  for await (const { type, value } of clerk.watch({ prefix: 'k', cursor })) {
-    if (type === 'synced') break;
-    lengths.push(value?.length);
-  }
-  t.strictSame(lengths, [50_000, 50_001, 50_002, 5_000_000, undefined]);
+  // Changes are kept for an hour, so the store runs at a time before the recording.
+  const offsetMs = Date.parse('2027-01-01') - Date.now();
+  writeFileSync(
+    join(root, 'past.cjs'),
+    `const { now } = Date; Date.now = () => now() + ${offsetMs};`,
+  );
+  writeFileSync(join(root, 'resume.mjs'), RESUME);
+  const env = { ...process.env, NODE_OPTIONS: '--require ./past.cjs' };
+  const output = execFileSync(process.execPath, ['resume.mjs'], { cwd: root, env });
+  t.equal(String(output), '50000\n50001\n50002\n5000000\nundefined\n');
 });
 
 // The controller has no snapshot, so it must apply every `load` entry again.
