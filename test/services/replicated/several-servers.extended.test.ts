@@ -49,7 +49,9 @@ class Server {
   stderr = '';
 
   constructor(t: Test, options: ReplicatedOptions) {
-    this.#child = fork(SERVER, [JSON.stringify(options)], { silent: true, execArgv: [] });
+    // tap turns Node's warnings off for the processes that a test starts.
+    const env = { ...process.env, NODE_OPTIONS: '' };
+    this.#child = fork(SERVER, [JSON.stringify(options)], { silent: true, execArgv: [], env });
     this.#exited = once(this.#child, 'close');
     this.#child.stderr?.on('data', (text) => {
       this.stderr += text;
@@ -261,8 +263,7 @@ test('startReplicated with join: unsuitable options and directories are refused'
   await before.submit('kept');
   await before.close();
   await t.rejects(startReplicated(member), { code: 'USAGE', message: /open it without join/ });
-  const after = await startReplicated(alone);
-  t.teardown(() => after.close());
+  await using after = await startReplicated(alone);
   t.same(await after.read(), ['kept']);
 });
 
