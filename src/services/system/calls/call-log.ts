@@ -33,7 +33,7 @@ type StoredRow = [version: number, callers: StoredCaller[], replies: StoredReply
 
 interface LoggedRow {
   readonly key: RowKey;
-  /** The row's replies have left once this many have. */
+  /** The row is needed until this many replies have left the driver. */
   readonly end: number;
   /** How many reasons there are to keep the row: `end`, and each caller that may lack a reply. */
   holds: number;

@@ -29,13 +29,14 @@ import type { SystemActor, SystemDefinition } from '../define.js';
 import { UNCLAIMED } from '../deploys/migration.js';
 import { StateLoader } from '../deploys/state-loader.js';
 import { loadMembers, unloadableError } from '../families/stored-members.js';
-import { ownerOf, partitionsOf } from '../messaging/addresses.js';
+import { ownerOf } from '../messaging/addresses.js';
 import type { SystemBackup, SystemOptions } from '../options.js';
 import { nextBatch } from '../storage/backup-capture.js';
 import { adoptBackup, assertUnused, BackupWriter } from '../storage/backup-files.js';
 import { encodeRow, liveRows } from '../storage/rows.js';
 import { liveRowsIn } from '../storage/stored-records.js';
 import { expectedUnusedLogs, hasState, nameOf } from '../storage/unused-state.js';
+import { driverSpecsOf } from './driver-specs.js';
 import {
   EMPTY_STATE,
   encodeSection,
@@ -53,14 +54,8 @@ const IMPORTED = 'before-cluster';
 type CheckOptions = Pick<SystemOptions, 'skipIncompatible'>;
 
 /** The persistent named actors and partitions. */
-function persistentDriversOf({
-  actors,
-  families = {},
-}: SystemDefinition): Map<Address, SystemActor> {
-  const partitions = Object.entries(families).flatMap(([name, spec]) => {
-    return partitionsOf(name).map((it) => [it, spec] as const);
-  });
-  return new Map([...Object.entries(actors), ...partitions].filter(([, { persist }]) => persist));
+function persistentDriversOf(definition: SystemDefinition): Map<Address, SystemActor> {
+  return new Map([...driverSpecsOf(definition)].filter(([, { persist }]) => persist));
 }
 
 /** Returns the actors and families whose state the module skips. Throws `ACTOR_FAILED`. */

@@ -5,8 +5,9 @@ import { failureError } from '../../../../runtime/host/failure.js';
 import type { EventLoop, Timer } from '../../../../runtime/support/event-loop.js';
 import { Caller } from '../../application/caller.js';
 import type { SystemActor, SystemDefinition } from '../../define.js';
-import { APPLICATION, partitionsOf } from '../../messaging/addresses.js';
+import { APPLICATION } from '../../messaging/addresses.js';
 import { CALLERS_PER_SLOT, CORRELATIONS_PER_SLOT } from '../../messaging/call-header.js';
+import { driverSpecsOf } from '../driver-specs.js';
 import { randomId } from '../table/client.js';
 import type { ActiveLink, LinkListener } from './active-link.js';
 import type { Carried } from './messages.js';
@@ -22,7 +23,7 @@ export class RemoteApplication implements LinkListener {
   readonly caller: Caller;
   readonly endpoint: Endpoint;
   /** The named actors and the partitions. */
-  readonly drivers = new Map<Address, SystemActor>();
+  readonly drivers: ReadonlyMap<Address, SystemActor>;
   readonly #parts: RemoteParts;
   /** The calls to drivers without `persist` that no session has taken. They are sent only once. */
   #unsent: Carried<'call'>[] = [];
@@ -31,12 +32,8 @@ export class RemoteApplication implements LinkListener {
 
   constructor(parts: RemoteParts) {
     const { definition, loop, slot } = parts;
-    const { actors, families = {} } = definition;
     this.#parts = parts;
-    for (const [name, spec] of Object.entries(actors)) this.drivers.set(name, spec);
-    for (const [name, spec] of Object.entries(families)) {
-      for (const driver of partitionsOf(name)) this.drivers.set(driver, spec);
-    }
+    this.drivers = driverSpecsOf(definition);
     // The random part keeps a reply to an earlier process from answering a call of this one.
     this.#offset = slot * CORRELATIONS_PER_SLOT + (randomId(loop) % (CORRELATIONS_PER_SLOT / 4));
     this.endpoint = new Endpoint({
