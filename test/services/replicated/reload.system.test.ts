@@ -226,7 +226,9 @@ test('reload: an automatic snapshot waits until a copy of the module passes the 
   const expected = { count: 1, owner: 'ann', restores: 0 };
   t.same(await notes.read(), expected, 'the running state is untouched');
   copyTo('kept');
-  t.same(await (await open('kept', { replicas: 1 })).read(), expected);
+  // `restores` may be 1 here: a snapshot of the initial state passes, if it precedes the operation.
+  const kept = await open('kept', { replicas: 1 });
+  t.has(await kept.read(), { count: 1, owner: 'ann' }, 'no snapshot has dropped the owner');
 
   await notes.submit(null);
   const question = { wasSnapshotted: false, ownTag: undefined };
