@@ -11,13 +11,14 @@ import {
   type Quantity,
   THREADS_TITLE,
 } from './headlines.js';
-import { costsOf, lossesOf, remarksOn } from './losses.js';
+import { costsOf, lossesOf, remarksOn, unmeasuredLossesOf } from './losses.js';
 import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedPlot } from './runner.js';
 import { PLOT_STYLE, svgPlot } from './svg-plot.js';
 import { spansOf, type Table, tablesOf } from './table.js';
 import { detailTables, factsOf } from './text-report.js';
 import { labelOf, type Span, TIMELINE_TITLE, typicalTrial } from './timeline.js';
+import { TRIALS_MIN } from './verdict.js';
 
 const STYLE = `
 :root { color-scheme: light dark; --page: #f6f7f9; --warning: #9a4a00; }
@@ -82,9 +83,14 @@ const LEADING = ['throughput', 'failover', 'election'];
 /** The charts that share the first screen with the headline figures, and show the same runs. */
 const HEADLINE_PLOTS = ['writes', 'reads', 'trials'];
 
-const tag = (name: string, text: string): string => `<${name}>${escapeXml(text)}</${name}>`;
+const BADGE_LEGEND =
+  'A coloured badge marks a significant win or loss against the strongest rival. A grey badge ' +
+  `has no verdict: a system had fewer than ${TRIALS_MIN} trials, or the difference is not ` +
+  'significant at 99%.';
 
-function table({ columns, lines }: Table): string {
+export const tag = (name: string, text: string): string => `<${name}>${escapeXml(text)}</${name}>`;
+
+export function table({ columns, lines }: Table): string {
   const groups = spansOf(columns).map(({ group, indexes }) => {
     return `<th colspan="${indexes.length}">${escapeXml(group)}</th>`;
   });
@@ -97,7 +103,7 @@ function table({ columns, lines }: Table): string {
   return `<div class="scroll"><table>${body}</table></div>`;
 }
 
-function charts(plots: readonly ReportedPlot[]): string {
+export function charts(plots: readonly ReportedPlot[]): string {
   const figures = plots.map((plot) => {
     const caption = plot.caption === undefined ? '' : tag('figcaption', plot.caption);
     return `<figure>${svgPlot(plot)}${caption}</figure>`;
@@ -155,6 +161,29 @@ function cardRow(headlines: readonly Headline[], name: string, more = ''): strin
     : `<div class="cards">${cards.join('')}${more}</div>`;
 }
 
+/** Returns the cards of throughput and failover, with the meaning of their terms and badges. */
+export function headlineCards(reports: readonly BenchmarkReport[]): string {
+  const headlines = headlinesOf(reports);
+  const hasBadge = headlines.some(({ rivals, shortfall }) => rivals.at(-1)?.rating ?? shortfall);
+  const conditions = [...definitionsOf(headlines), ...(hasBadge ? [BADGE_LEGEND] : [])];
+  return [
+    cardRow(headlines, 'throughput', timeline(typicalTrial(reports))),
+    cardRow(headlines, 'failover'),
+    `<p class="conditions">${escapeXml(conditions.join(' '))}</p>`,
+  ].join('\n');
+}
+
+/** Returns a whole HTML file. Each element of `body` is HTML. */
+export function htmlPage(body: readonly string[]): string {
+  return [
+    '<!doctype html><html lang="en"><head><meta charset="utf-8">',
+    '<meta name="viewport" content="width=device-width, initial-scale=1">',
+    `<title>Conclave benchmarks</title><style>${STYLE}${PLOT_STYLE}</style></head><body>`,
+    ...body,
+    '</body></html>\n',
+  ].join('\n');
+}
+
 function section(report: BenchmarkReport): string {
   return [
     `<section><h3>${tag('b', report.name)}: ${escapeXml(report.title)}</h3>`,
@@ -176,8 +205,10 @@ function lossSection(reports: readonly BenchmarkReport[]): string {
   const losses = lossesOf(reports);
   const figures = [...losses, ...costsOf(reports)];
   const heading = tag('h2', `Where Conclave ${losses.length > 0 ? 'loses' : 'usually loses'}`);
-  const body = table(figureTable(figures)) + tag('p', remarksOn(losses).join(' '));
-  return figures.length === 0 ? '' : `<div>${heading}${body}</div>`;
+  const remarks = [...remarksOn(losses), ...unmeasuredLossesOf(reports)];
+  if (figures.length === 0 && remarks.length === 0) return '';
+  const list = figures.length === 0 ? '' : table(figureTable(figures));
+  return `<div>${heading}${list}${tag('p', remarks.join(' '))}</div>`;
 }
 
 const QUESTIONS = `<div><h2>Your own questions</h2>
@@ -213,15 +244,10 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
   const isMixed = new Set(headlines.map(({ isOnThreads }) => isOnThreads)).size > 1;
   const hasElections = benchmarks.some(({ name }) => name === 'election' || name === 'failover');
   const busy = `The machine was busy (${load?.cpuPercent}% CPU), so these results are noisy.`;
-  return [
-    '<!doctype html><html lang="en"><head><meta charset="utf-8">',
-    '<meta name="viewport" content="width=device-width, initial-scale=1">',
-    `<title>Conclave benchmarks</title><style>${STYLE}${PLOT_STYLE}</style></head><body>`,
+  return htmlPage([
     `<header><h1>Conclave benchmarks</h1>${tag('p', origin.join(' · '))}</header>`,
     load?.isBusy ? `<p class="warning">${busy}</p>` : '',
-    cardRow(headlines, 'throughput', timeline(typicalTrial(benchmarks))),
-    cardRow(headlines, 'failover'),
-    `<p class="conditions">${escapeXml(definitionsOf(headlines).join(' '))}</p>`,
+    headlineCards(benchmarks),
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
     isMixed ? tag('h2', others.length > 0 ? 'Other election times' : THREADS_TITLE) : '',
     cardRow(others.length > 0 ? others : headlines, 'election'),
@@ -233,6 +259,5 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
     '<h2>All results</h2>',
     ...reports.map(section),
     `<footer>${tag('p', software.join(', '))}</footer>`,
-    '</body></html>\n',
-  ].join('\n');
+  ]);
 }

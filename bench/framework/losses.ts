@@ -41,7 +41,7 @@ const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
 
 export interface Loss extends Figure {
   readonly rivals: readonly [Rival];
-  /** The title without its statistic. */
+  /** The title without a percentile. The worst trial is a subject of its own. */
   readonly subject: string;
 }
 
@@ -77,6 +77,8 @@ export function pairsOf({ rows, rivalries = [] }: BenchmarkReport): Pair[] {
 /** The statistic of a row, such as `p99`. It is empty if the column only names the system. */
 const statisticOf = ({ cell }: ReportedRow): string => (cell?.group ? cell.column : '');
 
+const isWorstTrial = (row: ReportedRow): boolean => statisticOf(row) === 'worst';
+
 function subjectOf(row: ReportedRow, benchmark: string): string {
   const known = PHRASES.find(([pattern]) => pattern.test(row.name));
   if (known === undefined) return `${benchmark} "${row.cell?.case}"`;
@@ -103,21 +105,24 @@ function lossOf(pair: Pair, { name, rows }: BenchmarkReport): Loss {
   const text = Number.isFinite(factor) ? `${formatFactor(factor)}× ${word}` : 'more';
   const rating = rival.rating ?? { verdict: 'too few trials', text };
   const statistic = statisticOf(ours);
-  const subject = subjectOf(ours, name).replace(/^./, (first) => first.toUpperCase());
-  const title = subject + (/^(p\d|worst)/.test(statistic) ? `, ${statistic}` : '');
+  const phrase = subjectOf(ours, name).replace(/^./, (first) => first.toUpperCase());
+  const subject = isWorstTrial(ours) ? `${phrase}, worst` : phrase;
+  const title = /^p\d/.test(statistic) ? `${subject}, ${statistic}` : subject;
   return { title, subject, ours: own, rivals: [{ ...rival, rating }] };
 }
 
 /**
- * Returns the losses to one rival in one line of a table. A lost ratio stands for the whole line.
- * Otherwise each figure counts, such as a p99 or the worst trial.
+ * Returns the losses to one rival in one line of a table. A lost ratio stands for the whole line,
+ * except for the worst trial, which a median does not show. Otherwise each figure counts.
  */
 function lostPairs(line: readonly Pair[], { rows }: BenchmarkReport): readonly Pair[] {
   const first = line[0] as Pair;
   const ratio = rows.find(({ cell }) => {
     return cell?.ratio && cell.case === first.ours.cell?.case && cell.column === first.rival;
   });
-  return ratio && (isLost(ratio, rows) || isBehind(first)) ? [first] : line.filter(isBehind);
+  const behind = line.filter(isBehind);
+  if (!ratio || !(isLost(ratio, rows) || isBehind(first))) return behind;
+  return [first, ...behind.filter((pair) => pair !== first && isWorstTrial(pair.ours))];
 }
 
 function lossesIn(report: BenchmarkReport): Loss[] {
@@ -138,6 +143,17 @@ export function lossesOf(reports: readonly BenchmarkReport[]): Loss[] {
 export function remarksOn(losses: readonly Loss[]): string[] {
   const hasRedis = losses.some(({ rivals }) => rivals[0].label === 'Redis');
   return hasRedis ? ['Redis keeps only one copy.'] : [];
+}
+
+const UNMEASURED_FAILOVER =
+  "This run omits Conclave's slowest failover, which follows a short freeze of the leader: the " +
+  'followers then wait several times as long. The benchmark "failover" measures that case.';
+
+/** Names the slowest failover if the run has only the quicker cases, as the overview does. */
+export function unmeasuredLossesOf(reports: readonly BenchmarkReport[]): string[] {
+  const rows = reports.find(({ name }) => name === 'failover')?.rows;
+  const isMeasured = rows?.some(({ name }) => name.startsWith('conclave: SIGSTOP again,'));
+  return isMeasured === false ? [UNMEASURED_FAILOVER] : [];
 }
 
 /** If no other system ran, returns the figures in which Conclave usually loses. */
