@@ -213,10 +213,3 @@ export function svgPlot(plot: ReportedPlot): string {
   const box = `viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="${escapeXml(plot.title)}"`;
   return `<svg class="plot" ${box}>${parts.join('')}</svg>`;
 }
-
-/** Returns the plot as a complete SVG file. */
-export function plotFile(plot: ReportedPlot): string {
-  const root = `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" `;
-  const styled = svgPlot(plot).replace('<rect', `<style>${PLOT_STYLE}</style><rect`);
-  return `${styled.replace('<svg ', root)}\n`;
-}

@@ -1,22 +1,24 @@
 /**
- * Renders saved results as the Markdown and the charts of the documentation. A document marks each
- * generated passage with `<!-- results: NAME -->` and `<!-- end -->`.
+ * Renders saved results as the Markdown of the documentation. A document marks each generated
+ * passage with `<!-- results: NAME -->` and `<!-- end -->`.
  */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from '../framework/document.js';
 import {
   definitionsOf,
+  type Figure,
   figureOf,
   figureTable,
   headlinesOf,
   listOf,
+  quantity,
   setupsOf,
 } from '../framework/headlines.js';
 import { lossesOf, sizeOf } from '../framework/losses.js';
 import { machineLine } from '../framework/machine.js';
-import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
-import { groupBy, type Table, tablesOf } from '../framework/table.js';
-import { formatPublished, publishable } from './publishable.js';
+import type { BenchmarkReport } from '../framework/runner.js';
+import { groupBy, type Table } from '../framework/table.js';
+import { publishable } from './publishable.js';
 import { OVERVIEW, STEPS } from './steps.js';
 
 /** The results of one step. */
@@ -32,22 +34,17 @@ export type Results = ReadonlyMap<string, StepResult>;
 
 const NO_RESULTS = 'Run `npm run bench:publish` to add results to this page.';
 
-/** Matches a note that advises the person who runs a benchmark. The manual omits such notes. */
-const ADVICE = /: raise --/;
-
 const wrap = (text: string): string => hanging('', text, 100);
 
-function reportsOf(results: Results, step: string): BenchmarkReport[] {
+/** Returns the published part of a step's reports. */
+export function reportsOf(results: Results, step: string): BenchmarkReport[] {
   const { omitted } = STEPS.find(({ name }) => name === step) ?? {};
   return results.get(step)?.benchmarks.map((report) => publishable(report, omitted)) ?? [];
 }
 
-/** Renders a table with the padding that the formatter would give it. */
+/** Renders a table without column groups, with the padding that the formatter would give it. */
 function markdownTable({ columns, lines }: Table): string {
-  const titles = columns.map(({ group, title }) => {
-    const [, name = group, unit = ''] = /^(.*?)( \(.*\))$/.exec(group) ?? [];
-    return `${name.replace(/^published in the |^measured$/, '')} ${title}${unit}`.trim();
-  });
+  const titles = columns.map(({ title }) => title);
   const rows = [['', ...titles], ...lines.map(({ label, cells }) => [label, ...cells])].map((row) =>
     row.map((cell) => cell.replaceAll('|', '\\|')),
   );
@@ -61,58 +58,40 @@ function markdownTable({ columns, lines }: Table): string {
   return [head, rule, ...body].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
-/** Returns the published charts by file name. */
-export function chartsOf(results: Results): Map<string, ReportedPlot> {
-  const names = [...results.keys()].flatMap((step) => chartsOfStep(results, step));
-  return new Map(names);
-}
-
-function chartsOfStep(results: Results, step: string): [string, ReportedPlot][] {
-  const plots = step === OVERVIEW ? [] : reportsOf(results, step).flatMap((it) => it.plots);
-  return plots.map((plot) => [`${step}-${plot.name.toLowerCase().replaceAll(' ', '-')}.svg`, plot]);
-}
-
 /** Returns a warning if one of the steps was a quick run or ran on a busy machine. */
-function warningOf(results: Results, steps: readonly string[]): string {
+export function warningOf(results: Results, steps: readonly string[]): string | undefined {
   const chosen = steps.flatMap((step) => results.get(step) ?? []);
   const flaws = [
     ...(chosen.some(({ isQuick }) => isQuick) ? ['a quick run'] : []),
     ...(chosen.some(({ load }) => load?.isBusy) ? ['a busy machine'] : []),
   ];
-  return flaws.length > 0 ? `**Preliminary results, from ${flaws.join(' on ')}.** ` : '';
+  return flaws.length > 0 ? `Preliminary results, from ${flaws.join(' on ')}.` : undefined;
 }
 
-/** Returns a step's command and its results. It omits the notes that the page has `printed`. */
-function stepPassage(results: Results, step: string, printed: Set<string>): string {
-  const command = results.get(step)?.command ?? STEPS.find(({ name }) => name === step)?.full;
-  const line = `    npm start -- bench ${command}`;
-  const reports = reportsOf(results, step);
-  const [report] = reports;
-  if (report === undefined || report.rows.length === 0) return line;
-  if (step === OVERVIEW) {
-    const headlines = headlinesOf(reports);
-    const text = [...setupsOf(reports), ...definitionsOf(headlines)].join(' ');
-    const table = markdownTable(figureTable(headlines));
-    return [line, table, wrap(warningOf(results, [step]) + text)].join('\n\n');
-  }
-  const charts = chartsOfStep(results, step);
-  const captions = new Set(charts.flatMap(([, { caption }]) => caption ?? []));
-  const notes = report.notes.filter((note) => !ADVICE.test(note) && !printed.has(note));
-  for (const note of notes) printed.add(note);
-  return [
-    line,
-    // Each cell has its own spread, so the tables need no column for it.
-    ...tablesOf({ ...report, runs: 1 }, formatPublished).map(markdownTable),
-    wrap(`${warningOf(results, [step])}${notes.join(' ')}`.trim()),
-    charts.map(([file, { title }]) => `![${title}](../benchmarks/${file})`).join('\n'),
-    wrap([...captions].join(' ')),
-  ]
-    .filter((block) => block !== '')
-    .join('\n\n');
+function boldWarningOf(results: Results, steps: readonly string[]): string {
+  const warning = warningOf(results, steps);
+  return warning === undefined ? '' : `**${warning}** `;
+}
+
+/** Returns the command line of a step's results, or the one that would measure them. */
+export function commandOf(results: Results, step: string): string {
+  const words = results.get(step)?.command ?? STEPS.find(({ name }) => name === step)?.full;
+  return `npm start -- bench ${words}`;
+}
+
+/** Returns the command of the overview, its table and its settings. */
+function overview(results: Results): string {
+  const line = `    ${commandOf(results, OVERVIEW)}`;
+  const reports = reportsOf(results, OVERVIEW);
+  const headlines = headlinesOf(reports);
+  if (headlines.length === 0) return line;
+  const text = [...setupsOf(reports), ...definitionsOf(headlines)].join(' ');
+  const table = markdownTable(figureTable(headlines));
+  return [line, table, wrap(boldWarningOf(results, [OVERVIEW]) + text)].join('\n\n');
 }
 
 /** Names the commits and the machines of the results. */
-function provenance(results: Results): string {
+export function provenance(results: Results): string {
   const all = [...results.values()];
   if (all.length === 0) return NO_RESULTS;
   const setupOf = ({ machine, versions }: StepResult): string =>
@@ -132,7 +111,7 @@ function provenance(results: Results): string {
 }
 
 /** Lists the losses in all published tables. Each case has its largest loss to each product. */
-function losses(results: Results): string {
+export function publishedLosses(results: Results): Figure[] {
   const all = STEPS.filter(({ name }) => name !== OVERVIEW).flatMap(({ name, setting }) =>
     lossesOf(reportsOf(results, name)).map((loss) => {
       return setting === undefined ? loss : { ...loss, title: `${loss.title}, ${setting}` };
@@ -142,18 +121,33 @@ function losses(results: Results): string {
     all,
     ({ subject, rivals }) => subject + rivals[0].label.replace('tuned ', ''),
   );
-  const largest = cases.map((it) => it.reduce((a, b) => (sizeOf(b) > sizeOf(a) ? b : a)));
-  return all.length === 0 ? NO_RESULTS : markdownTable(figureTable(largest));
+  return cases.map((it) => it.reduce((a, b) => (sizeOf(b) > sizeOf(a) ? b : a)));
+}
+
+function losses(results: Results): string {
+  const figures = publishedLosses(results);
+  if (figures.length === 0) return NO_RESULTS;
+  const warning = boldWarningOf(results, [...results.keys()]).trim();
+  return [markdownTable(figureTable(figures)), warning].join('\n\n').trim();
 }
 
 /**
- * The README's rows beyond the headlines: the step, the title and the name of the row. The manual
- * shows only the headlines of the overview, so these come from the steps whose tables it shows.
+ * The README's rows beyond the headlines: the step, the title and the name of the row. They
+ * come from the same steps as the list of losses, so that both show the same figures.
  */
 const FURTHER_ROWS = [
   ['regions', 'Writes, 50 clients, 20 ms round trip¹', 'SET, 50 clients, pipeline 1'],
   ['cluster', 'Idle memory²', 'idle, memory'],
 ] as const;
+
+/** Returns the README's row for a system of actors on a cluster, which has no outside rival. */
+function replicatedActors(results: Results): Figure[] {
+  const rows = reportsOf(results, 'replicated').flatMap((report) => report.rows);
+  const row = rows.find(({ name }) => name === 'replicated actors');
+  if (row === undefined) return [];
+  const ours = quantity('Conclave', row, row.unit);
+  return [{ title: 'Calls to replicated actors³', ours, rivals: [] }];
+}
 
 /** Returns the README's table, and the commands that it comes from. */
 function summary(results: Results): string {
@@ -164,13 +158,15 @@ function summary(results: Results): string {
     return reportsOf(results, step).flatMap((report) => figureOf(report, title, name));
   });
   const link = (text: string, id: string): string => `[${text}](docs/start/benchmarks.md#${id})`;
-  const warning = warningOf(results, [OVERVIEW, ...FURTHER_ROWS.map(([step]) => step)]);
+  const steps = [OVERVIEW, 'replicated', ...FURTHER_ROWS.map(([step]) => step)];
+  const warning = boldWarningOf(results, steps);
   const conditions = [
     `${warning}Medians of \`npm run bench -- --runs ${reports[0]?.runs}\`: three servers and ` +
       `their clients share ${machine.cores} cores.`,
     'Writes have 256 bytes, and are synced to disk. The tuned etcd has short election timeouts.',
-    `¹ From ${link('`bench throughput --latency 10ms`', 'servers-at-a-distance')}. ` +
-      `² From ${link('`bench throughput`', 'three-servers-compared-with-etcd')}.`,
+    `¹ ${link('`bench throughput --latency 10ms`', 'servers-at-a-distance')}. ` +
+      `² ${link('`bench throughput`', 'three-servers-compared-with-etcd')}. ` +
+      `³ ${link('`bench replicated`', 'replicated-actors')}.`,
     `See ${link('all losses', 'where-conclave-loses')}, the ${link('settings', 'overview')} and ` +
       `the ${link('method', 'method')}.`,
   ];
@@ -178,24 +174,30 @@ function summary(results: Results): string {
   const headlines = headlinesOf(reports).filter(({ title, rivals }) => {
     return !title.startsWith('Failover') || rivals.some((it) => it.rating?.verdict !== 'faster');
   });
-  const table = markdownTable(figureTable([...headlines, ...further]));
+  const table = markdownTable(
+    figureTable([...headlines, ...further, ...replicatedActors(results)]),
+  );
   return [table, conditions.join('\n')].join('\n\n');
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {
   losses,
+  overview,
   provenance,
   summary,
 };
 
-/** Replaces every marked passage of a document. A marker names a step, or one of `PASSAGES`. */
+/** Replaces every marked passage of a document. A marker names one of `PASSAGES`. */
 export function withResults(markdown: string, results: Results): string {
-  const printed = new Set<string>();
   return markdown.replace(
     /(<!-- results: (\S+) -->\n).*?(<!-- end -->)/gs,
     (_, open, name, end) => {
-      const passage = PASSAGES[name]?.(results) ?? stepPassage(results, name, printed);
-      return `${open}\n${passage}\n\n${end}`;
+      const passage = PASSAGES[name];
+      if (passage === undefined) {
+        const known = listOf(Object.keys(PASSAGES));
+        throw new Error(`a document has the unknown marker '${name}'; the markers are ${known}`);
+      }
+      return `${open}\n${passage(results)}\n\n${end}`;
     },
   );
 }

@@ -2,12 +2,12 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { plotFile } from '../framework/svg-plot.js';
 import { BENCHMARKS } from '../registry.js';
-import { chartsOf, type Results, type StepResult, withResults } from './documents.js';
+import { type Results, type StepResult, withResults } from './documents.js';
+import { publishedReport } from './report.js';
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-export const CHARTS_FOLDER = 'docs/benchmarks';
+export const REPORT_FILE = 'docs/benchmarks/report.html';
 /** One JSON document per line: the `--json` output of each step. */
 const RESULTS_FILE = join(ROOT, 'bench/publish/results.jsonl');
 const DOCUMENTS = ['README.md', 'docs/start/benchmarks.md'];
@@ -44,7 +44,5 @@ export function generatedFiles(results: Results): Map<string, string> {
   for (const path of DOCUMENTS) {
     files.set(path, withResults(readFileSync(join(ROOT, path), 'utf8'), results));
   }
-  for (const [name, plot] of chartsOf(results))
-    files.set(`${CHARTS_FOLDER}/${name}`, plotFile(plot));
-  return files;
+  return files.set(REPORT_FILE, publishedReport(results));
 }

@@ -1,6 +1,6 @@
 /**
  * `npm run bench:publish`: measures the published benchmarks, saves the results, and rewrites the
- * tables and charts in the documentation.
+ * tables in the documentation, and the HTML report.
  *
  *     npm run bench:publish                  # at most 90 minutes
  *     npm run bench:publish -- --quick       # short settings, marked as preliminary
@@ -9,13 +9,13 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { messageOf } from '../../src/runtime/support/errors.js';
 import { describeCommit, measureLoad } from '../framework/machine.js';
 import type { StepResult } from './documents.js';
-import { CHARTS_FOLDER, generatedFiles, loadResults, ROOT, saveResults } from './files.js';
+import { generatedFiles, loadResults, REPORT_FILE, ROOT, saveResults } from './files.js';
 import { SECONDS_MAX, STEPS, type Step } from './steps.js';
 
 /** A step that has not exited this long after SIGTERM is killed. */
@@ -70,7 +70,5 @@ for (const step of steps) {
   }
 }
 const files = generatedFiles(loadResults());
-rmSync(join(ROOT, CHARTS_FOLDER), { recursive: true, force: true });
-mkdirSync(join(ROOT, CHARTS_FOLDER));
 for (const [path, text] of files) writeFileSync(join(ROOT, path), text);
-log(`wrote the documents and ${CHARTS_FOLDER}/`);
+log(`wrote the documents and ${REPORT_FILE}`);

@@ -1,7 +1,7 @@
 /** The commands whose results the documentation publishes. */
 
 export interface Step {
-  /** The name of the step's marker in the documents. */
+  /** The name of the step's section in the HTML report. */
   readonly name: string;
   /** The arguments of `conclave bench` in a full run. */
   readonly full: string;

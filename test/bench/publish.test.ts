@@ -3,17 +3,19 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import type { Row } from '../../bench/framework/benchmark.js';
 import { headlinesOf } from '../../bench/framework/headlines.js';
+import { htmlReport } from '../../bench/framework/html-report.js';
 import { pairsOf } from '../../bench/framework/losses.js';
 import { formatMedian, summarise } from '../../bench/framework/statistics.js';
-import { withResults } from '../../bench/publish/documents.js';
+import { type StepResult, withResults } from '../../bench/publish/documents.js';
 import { generatedFiles, loadResults, ROOT } from '../../bench/publish/files.js';
+import { publishedReport } from '../../bench/publish/report.js';
 import { SECONDS_MAX, STEPS } from '../../bench/publish/steps.js';
 import { MACHINE, reportOfRuns } from './reports.js';
 
 test('bench: the documents show the saved results of every published step', async (t) => {
   const results = loadResults();
   const page = readFileSync(join(ROOT, 'docs/start/benchmarks.md'), 'utf8');
-  for (const { name } of STEPS) t.match(page, `<!-- results: ${name} -->`);
+  for (const { name } of STEPS) t.match(page, `(../benchmarks/report.html#${name})`);
   for (const [path, text] of generatedFiles(results)) {
     const message = `${path} is current (npm run bench:publish -- --render)`;
     t.equal(readFileSync(join(ROOT, path), 'utf8'), text, message);
@@ -22,10 +24,8 @@ test('bench: the documents show the saved results of every published step', asyn
 });
 
 test('bench:publish: every step has a command, and the main steps always get their time', async (t) => {
-  for (const { name, full } of STEPS) {
-    const passage = withResults(`<!-- results: ${name} -->\n<!-- end -->`, new Map());
-    t.match(passage, `npm start -- bench ${full}\n`);
-  }
+  const report = publishedReport(new Map());
+  for (const { full } of STEPS) t.match(report, `<pre>npm start -- bench ${full}</pre>`);
   const main = ['overview', 'cluster', 'election', 'failover', 'mailbox', 'mapreduce'];
   const first = STEPS.slice(0, 1 + STEPS.findLastIndex(({ name }) => main.includes(name)));
   t.ok(first.reduce((sum, { secondsMax }) => sum + secondsMax, 0) < SECONDS_MAX);
@@ -41,6 +41,33 @@ test('bench:publish: the README has at most four lines of conditions', async (t)
   const passage = withResults('<!-- results: summary -->\n<!-- end -->', loadResults());
   const prose = passage.replace(/```.*```/s, '').match(/^[^|<\n].*/gm) ?? [];
   t.ok(prose.length <= 4, prose.join('\n'));
+});
+
+test('bench:publish: the README has replicated actors, and the figures that lose', async (t) => {
+  const passage = withResults('<!-- results: summary -->\n<!-- end -->', loadResults());
+  t.match(passage, /^\| Calls to replicated actors³ +\| +[\d,]+\/s \|/m);
+  t.match(passage, /^\| Idle memory².*etcd: /m);
+});
+
+test("bench:publish: the report's losses have the slowest failover and its worst trial", async (t) => {
+  const [losses] = /<a id="losses">.*?<\/section>/s.exec(publishedReport(loadResults())) ?? [];
+  t.match(losses, '<td>Failover 1 s after a short freeze</td>');
+  t.match(losses, '<td>Failover 1 s after a short freeze, worst</td>');
+});
+
+test('bench: a report explains a grey badge, and names a failover that it lacks', async (t) => {
+  const results = loadResults();
+  const reportOf = (step: string): string => htmlReport(results.get(step) as StepResult);
+  for (const page of [reportOf('overview'), publishedReport(results)]) {
+    t.match(page, 'A grey badge has no verdict');
+  }
+  t.match(reportOf('overview'), 'slowest failover');
+  t.notMatch(reportOf('failover'), 'slowest failover');
+});
+
+test('bench:publish: an unknown marker is an error', async (t) => {
+  const markdown = '<!-- results: cluster -->\n<!-- end -->';
+  t.throws(() => withResults(markdown, new Map()), /unknown marker 'cluster'/);
 });
 
 test('bench:publish: the README and the manual take idle memory from one run', async (t) => {
@@ -91,22 +118,21 @@ test('bench:publish: each compared row has a declared rival and a better directi
 test('bench:publish: a figure or a chart with fewer than three runs is left out', async (t) => {
   for (const { full, quick } of STEPS) t.match([full, quick], [/--runs 3$/, /--runs 3$/]);
   const row = (name: string, value: number, x: number): Row => {
-    return { name, unit: 'ms', value, plot: { plot: 'p', series: 's', x } };
+    const cell = { case: name, column: '' };
+    return { name, unit: 'ms', value, cell, plot: { plot: 'p', series: 's', x } };
   };
   const passageOf = async (lastRun: Row[]): Promise<string> => {
     const runs = [[row('a', 111, 1), row('b', 5, 2)], [row('a', 123, 1), row('b', 5, 2)], lastRun];
     const plots = [{ name: 'p', title: 'chart', xLabel: '', yLabel: '' }];
     const benchmarks = [await reportOfRuns(runs, { plots })];
-    const result = { step: 's', command: 'c', isQuick: false, machine: MACHINE, versions: {} };
-    return withResults(
-      '<!-- results: s -->\n<!-- end -->',
-      new Map([['s', { ...result, benchmarks }]]),
-    );
+    const result = { command: 'c', isQuick: false, machine: MACHINE, versions: {}, benchmarks };
+    return publishedReport(new Map([['store', { ...result, step: 'store' }]]));
   };
-  t.match(await passageOf([row('a', 135, 1), row('b', 5, 2)]), /\| b +\| +5 \|.*!\[chart\]/s);
+  const whole = await passageOf([row('a', 135, 1), row('b', 5, 2)]);
+  t.match(whole, /<td>b<\/td><td>5<\/td>.*<figure>/s);
   const partial = await passageOf([row('a', 135, 1)]);
-  t.match(partial, /\| a +\| 120 ±10% \|/);
-  t.notMatch(partial, /\| b |chart/);
+  t.match(partial, '<td>a</td><td>120 ±10%</td>');
+  t.notMatch(partial, /<td>b<|<figure>/);
 });
 
 test('bench:publish: a third digit needs runs that agree', async (t) => {
@@ -119,15 +145,18 @@ test('bench:publish: a third digit needs runs that agree', async (t) => {
   t.same([format(0.855, 0.02), format(0.855, 0.2), format(0, 0)], ['0.86', '0.86', '0']);
 });
 
-test('bench:publish: the manual lists commits with commas, and omits advice on flags', async (t) => {
+test('bench:publish: the report lists commits with commas, and omits advice on flags', async (t) => {
   const notes = ['Three nodes.', 'Each needs 100: raise --duration.'];
   const report = await reportOfRuns(Array(3).fill([{ name: 'a', unit: 'ms', value: 1 }]), {});
   const result = { command: 'c', isQuick: false, machine: MACHINE, versions: {} };
   const benchmarks = [{ ...report, notes }];
   const results = new Map(
-    ['a', 'b', 'c'].map((step) => [step, { ...result, step, commit: step, benchmarks }]),
+    Object.entries({ store: 'a', memory: 'b', restart: 'c' }).map(([step, commit]) => {
+      return [step, { ...result, step, commit, benchmarks }];
+    }),
   );
-  const passage = (name: string) => withResults(`<!-- results: ${name} -->\n<!-- end -->`, results);
-  t.match(passage('provenance'), 'commits a, b and c');
-  t.match(passage('a'), '\nThree nodes.\n');
+  const page = publishedReport(results);
+  t.match(page, 'commits a, b and c');
+  t.match(page, '<p>Three nodes.</p>');
+  t.notMatch(page, 'raise --duration');
 });

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
+import { loadResults } from '../../bench/publish/files.js';
 import { Election } from '../../src/services/kv/election.js';
 import { simulate } from '../../src/tools/sim-api/index.js';
 import { DOCUMENTS, linksOf, ROOT } from './documents.js';
@@ -31,13 +32,14 @@ test('the simulator runs clerks and elections, and the manual does not deny it',
 });
 
 test('the list of losses names each program that sorts over 15% faster', async (t) => {
-  const page = 'docs/start/benchmarks.md';
-  const rows = rowsOf(sectionOf(page, 'MapReduce'));
+  const rows = loadResults().get('mapreduce')?.benchmarks[0]?.rows ?? [];
   const secondsOf = (name: string): number =>
-    Number.parseFloat(rows.find(([label]) => label?.startsWith(name))?.[1] ?? '');
-  const losses = sectionOf(page, 'Where Conclave loses');
+    rows.find(({ cell }) => cell?.case.startsWith(name) && cell.column === 'elapsed')?.median ??
+    NaN;
+  const losses = sectionOf('docs/start/benchmarks.md', 'Where Conclave loses');
   for (const rival of ['GNU sort', 'DuckDB']) {
     const ratio = secondsOf('conclave mapreduce sort') / secondsOf(rival);
+    t.ok(ratio > 0, `${rival} has a result`);
     t.ok(ratio <= 1.15 || losses.includes(rival), `${rival}: ${ratio}`);
   }
 });
