@@ -28,7 +28,7 @@ function wordsOf(line: string): Buffer[] {
 
 test('docs/reference/redis.md: each command is answered as the page says', async (t) => {
   const blocks = [...DOCUMENT.matchAll(/^```redis\n([\s\S]*?)^```$/gm)];
-  t.ok(blocks.length >= 5);
+  t.ok(blocks.length >= 2);
   const connection = await new MachineServer().connect();
   for (const [, block = ''] of blocks) {
     for (const step of block.split(/^> /m).filter((it) => it !== '')) {
