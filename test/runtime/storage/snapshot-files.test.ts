@@ -25,7 +25,7 @@ const BLOCK = 64;
 const HEADER = 32;
 
 function bytesOf(sizeBytes: number, salt = 7): Uint8Array {
-  return Uint8Array.from({ length: sizeBytes }, (_, at) => (at * 31 + (at >> 8) + salt) & 0xff);
+  return new Uint8Array(sizeBytes).map((_, at) => (at * 31 + (at >> 8) + salt) & 0xff);
 }
 
 /** Small blocks, so that a file of a few hundred bytes has several. */
