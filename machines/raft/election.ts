@@ -184,12 +184,15 @@ export function campaignNow(context: RaftContext, { now }: EventOf<'preVote'>): 
  * Whether a pre-candidate should withdraw in favor of the sender. If two pre-votes cross and both
  * succeed, the two candidates split the vote.
  *
- * A node withdraws only once per term. The better candidate may be unable to reach a majority, and
- * it answers every pre-vote with one of its own, so it could otherwise prevent every election.
+ * After its ordinary timeout, a node withdraws only once per term. The better candidate may be
+ * unable to reach a majority, and it answers every pre-vote with one of its own, so it could
+ * otherwise prevent every election. Earlier pre-votes may cross many times, because they are
+ * repeated until a majority has lost the leader.
  */
 export function shouldWithdraw(context: RaftContext, event: EventOf<'preVote'>): boolean {
-  const { options, outrankedTerm, currentTerm } = context;
-  if (!options.staggeredElections || outrankedTerm > currentTerm) return false;
+  const { options, outrankedTerm, currentTerm, leaderLoss } = context;
+  const isEarly = leaderLoss !== null && event.now < leaderLoss.timeoutAt;
+  if (!options.staggeredElections || (outrankedTerm > currentTerm && !isEarly)) return false;
   return isOpenTo(context, event) && isOutrankedBy(context, event);
 }
 

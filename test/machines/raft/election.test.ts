@@ -335,6 +335,20 @@ test('failure hints: a late heartbeat of a dead leader does not cancel the campa
   t.equal(millisUntilCampaign(a), 5);
 });
 
+test('failure hints: until its ordinary timeout, a node withdraws for each better rival', async (t) => {
+  const a = followerOf('c', { staggeredElections: true });
+  a.handle(HINT);
+  const roleAfterRival = (): string => {
+    while (a.role === 'follower') a.advance(1);
+    a.from('b').preVoteResult({ term: 2, isGranted: false });
+    a.from('b').preVote({ term: 3, lastTerm: 2, lastIndex: 99 });
+    return a.role;
+  };
+  t.strictSame([roleAfterRival(), roleAfterRival()], ['follower', 'follower']);
+  a.advance(TIMEOUT_MS);
+  t.equal(roleAfterRival(), 'preCandidate');
+});
+
 test('failure hints: a refused pre-vote is repeated until every voter has timed out', async (t) => {
   const a = followerOf('c', { staggeredElections: true });
   a.handle(HINT);
