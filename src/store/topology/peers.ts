@@ -37,6 +37,7 @@ import { PeerWatch, QUESTION_TIMEOUT_MS } from '../identity/peer-watch.js';
 import { LOCATE } from '../identity/rules.js';
 import type { Lifecycle } from '../replicas/lifecycle.js';
 import type { ReplicaAction, Replicas } from '../replicas/replicas.js';
+import { CONTROLLER_DELAY_MS } from '../replicas/thread/failure-hints.js';
 import type { ClusterMember } from './cluster-member.js';
 import { clusterMetrics } from './cluster-telemetry.js';
 import { ConfigurationCache } from './configuration-cache.js';
@@ -298,7 +299,7 @@ export class Peers {
 
   #disconnected(server: string): void {
     if (!this.#connected.delete(server)) return;
-    this.#store.placement.wake();
+    this.#store.placement.wake(CONTROLLER_DELAY_MS);
     this.#requestChecks();
   }
 

@@ -180,10 +180,10 @@ export class Reconciler {
     return { kind: 'announceResult', payload: new Uint8Array() };
   }
 
-  /** Fetches the layout now. The host calls this when a server has become unreachable. */
-  wake(): void {
+  /** Fetches the layout after `delayMs`. The host calls this when it loses a server. */
+  wake(delayMs = 0): void {
     this.#isStale = true;
-    if (this.#isRunning) this.#hurry();
+    if (this.#isRunning) this.#hurry(delayMs);
   }
 
   /** Reports a local replica that is down because its files are corrupt or missing. */
@@ -226,9 +226,9 @@ export class Reconciler {
     });
   }
 
-  #hurry(): void {
+  #hurry(delayMs = 0): void {
     this.#pollMs = POLL_MS_MIN;
-    this.#schedule(0);
+    this.#schedule(delayMs);
   }
 
   #schedule(delayMs: number): void {

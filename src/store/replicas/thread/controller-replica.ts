@@ -4,6 +4,7 @@ import { controllerWork, type LoadOptions } from '../../../../actors/mover/balan
 import type { RsmSpawnInput } from '../../../../actors/rsm/rsm-actor.js';
 import { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
 import type { ActorBinding } from '../../../runtime/host/binding.js';
+import { CONTROLLER_DELAY_MS } from './failure-hints.js';
 import { workingReplicaBinding } from './replica-node.js';
 
 export interface ControllerReplicaInput extends RsmSpawnInput {
@@ -35,7 +36,7 @@ export function actor(input: unknown): ActorBinding {
   const { shards, mover } = input as ControllerReplicaInput;
   const binding = workingReplicaBinding(input, ({ thread }) => {
     const machine = new SecureController(shards, () => thread?.secureLog());
-    return { machine, work: controllerWork(machine, mover) };
+    return { machine, work: controllerWork(machine, mover), hintDelayMs: CONTROLLER_DELAY_MS };
   });
   return { ...binding, isMostlyIdle: true };
 }

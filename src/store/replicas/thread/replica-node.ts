@@ -53,6 +53,8 @@ export interface ReplicaParts {
   readonly checks?: SnapshotChecks | undefined;
   /** See `ReplicaMemory.watcherCount`. */
   readonly watcherCount?: () => number | undefined;
+  /** See `connectFailureHints`. */
+  readonly hintDelayMs?: number;
 }
 
 /** The binding of a replica. Each incarnation gets a new state machine. */
@@ -81,7 +83,7 @@ export function workingReplicaBinding(
         appliedIndex: () => replicated.lastApplied,
         logBytes: () => log.sizeBytes,
       });
-      const { machine, checks, watcherCount, ...work } = create(context, probe);
+      const { machine, checks, watcherCount, hintDelayMs, ...work } = create(context, probe);
       context.thread?.onShow(() => {
         const { lastApplied: appliedIndex, commandCount } = replicated;
         return { ...(machine.show?.() as object | undefined), appliedIndex, commandCount };
@@ -118,7 +120,7 @@ export function workingReplicaBinding(
         taker.close();
         service.shutDown();
       });
-      connectFailureHints(context);
+      connectFailureHints(context, hintDelayMs);
       connectKeepalives(context);
       connectWakeUps(context);
       context.thread?.onTurn(() => gauge.look());

@@ -1,15 +1,17 @@
 import { test } from 'tap';
 import { type Notice, NoticeBoard } from '../../../../src/runtime/host/notices.js';
 import { connectFailureHints } from '../../../../src/store/replicas/thread/failure-hints.js';
+import { until } from '../../../until.js';
 
-function node() {
+function node(delayMs = 0) {
   const [hints, published]: [unknown[], Notice[]] = [[], []];
   const notices = new NoticeBoard((notice) => published.push(notice));
   let afterTurn = (_state: unknown, _now: number, _startedAt: number): void => {};
   const onTurn = (listener: typeof afterTurn): void => {
     afterTurn = listener;
   };
-  connectFailureHints({ complete: (_, hint) => hints.push(hint), thread: { notices, onTurn } });
+  const complete = (_port: string, hint: unknown): void => void hints.push(hint);
+  connectFailureHints({ complete, thread: { notices, onTurn } }, delayMs);
   return {
     hints,
     published,
@@ -48,6 +50,17 @@ test('hints: a late notice does not apply to a leader that has restarted and won
   down('n2@b', 200, true);
   t.same(hints, []);
   t.end();
+});
+
+test('hints: a delay postpones only an uncertain hint, which keeps its term', async (t) => {
+  const { follow, down, hints } = node(1);
+  follow('n2@b', 4, 100);
+  down('@b', 200, false);
+  down('n2@b', 200, true);
+  t.same(hints, [{ type: 'leaderDown', term: 4, isCertain: true }]);
+  follow('n3@c', 5, 300);
+  await until(() => hints.length > 1);
+  t.same(hints[1], { type: 'leaderDown', term: 4, isCertain: false });
 });
 
 test('hints: a node announces each of its own terms once', (t) => {
