@@ -9,8 +9,13 @@
  */
 import type { Micros } from './messages.js';
 
-/** The follower waits for this multiple of a remembered delay. */
-const DELAY_FACTOR = 5;
+/**
+ * The follower waits for this multiple of the longest delay. That delay may be a single pause,
+ * which must not slow down the next failover much.
+ */
+const LONGEST_FACTOR = 2;
+/** Under load, a rare delay is several times as long as those that recur. */
+const RECURRING_FACTOR = 5;
 /**
  * The longest delay counts for this long. A leader that pauses again within this time is kept, so
  * pauses cause at most one election in this time.
@@ -49,7 +54,10 @@ export const NO_DELAYS: AnswerDelays = { samples: 0, longest: NO_PEAK, recurring
 
 /** The wait that the remembered delays justify at the time `now`. */
 export function learnedWait({ longest, recurring }: AnswerDelays, now: Micros): Micros {
-  return DELAY_FACTOR * Math.max(longestAt(longest, now), recurringAt(recurring, now));
+  return Math.max(
+    LONGEST_FACTOR * longestAt(longest, now),
+    RECURRING_FACTOR * recurringAt(recurring, now),
+  );
 }
 
 /** Adds the delay of an answer that arrived at the time `now`. */

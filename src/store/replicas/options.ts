@@ -135,7 +135,7 @@ export const ELECTION_MS = [300, 600] as const;
 export const ELECTION_BETWEEN_MS = [600, 1_200] as const;
 const HEARTBEAT_BETWEEN_MICROS = 100_000;
 /** Half of this must exceed `DEFERRAL_MICROS`, or a deferred follower's entries would be late. */
-export const SILENCE_MICROS = 70_000;
+export const SILENCE_MICROS = 64_000;
 /**
  * How long a leader delays sending entries to a deferred follower. Under load a commit takes
  * several milliseconds. With a shorter delay, the follower would receive each entry separately

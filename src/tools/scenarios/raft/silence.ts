@@ -39,7 +39,7 @@ export const CLUSTER_OPTIONS: RaftOptions = {
   ...DEFAULT_OPTIONS,
   ...TIMINGS,
   reserveMicros: 20 * MILLI,
-  silenceMicros: 70 * MILLI,
+  silenceMicros: 64 * MILLI,
   sleepMicros: SECOND,
 };
 const WRITE_INTERVAL_MICROS = 10 * MILLI;
@@ -50,7 +50,7 @@ const ACTIVITIES = [
   { name: 'sleeping', idleMicros: 2 * CLUSTER_OPTIONS.sleepMicros, failoverMicros: 150 * MILLI },
 ] as const;
 /** Without learning, the followers would replace the leader during the third pause. */
-const PAUSES_MILLIS = [55, 75, 100, 140, 200, 280];
+const PAUSES_MILLIS = [45, 52, 65, 85, 115, 150, 190, 240];
 const LATENCIES_MILLIS = [10, 20, 35, 50, 50, 50];
 
 /** Failover takes at most `FORGOTTEN.failoverMicros` when the last hiccup is this old. */
