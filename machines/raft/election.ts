@@ -6,6 +6,7 @@ import {
   isOutrankedBy,
   keepOrdinaryTimeout,
   lossAtPreVote,
+  postponeRepeat,
   yieldTurn,
 } from './failover.js';
 import { isUpToDate, lastTerm, type PlacedConfiguration } from './log-metadata.js';
@@ -82,6 +83,8 @@ export function askPreVotes(context: RaftContext, event: RaftEvent): Result {
     ballotToken: null,
     leaderId: null,
     leaderLoss: lossAtPreVote(context, now),
+    // A withdrawal does not count if the leader has returned since.
+    outrankedTerm: context.leaderId === null ? context.outrankedTerm : 0,
   });
   const sends = requests(asking, 'preVote', context.currentTerm + 1, false);
   return chain(
@@ -184,10 +187,10 @@ export function campaignNow(context: RaftContext, { now }: EventOf<'preVote'>): 
  * Whether a pre-candidate should withdraw in favor of the sender. If two pre-votes cross and both
  * succeed, the two candidates split the vote.
  *
- * After its ordinary timeout, a node withdraws only once per term. The better candidate may be
- * unable to reach a majority, and it answers every pre-vote with one of its own, so it could
- * otherwise prevent every election. Earlier pre-votes may cross many times, because they are
- * repeated until a majority has lost the leader.
+ * A node that has withdrawn for a term does so again only before its ordinary timeout, while
+ * pre-votes are repeated until a majority has lost the leader. The better candidate may be unable
+ * to reach a majority, and it answers every pre-vote with one of its own, so it could otherwise
+ * prevent every election.
  */
 export function shouldWithdraw(context: RaftContext, event: EventOf<'preVote'>): boolean {
   const { options, outrankedTerm, currentTerm, leaderLoss } = context;
@@ -197,8 +200,9 @@ export function shouldWithdraw(context: RaftContext, event: EventOf<'preVote'>):
 }
 
 /** Records that this node has left the next term to a better candidate. */
-export function withdraw(context: RaftContext): Result {
-  return [changeContext(context, { outrankedTerm: context.currentTerm + 1 }), []];
+export function withdraw(context: RaftContext, { now }: EventOf<'preVote'>): Result {
+  const outranked = changeContext(context, { outrankedTerm: context.currentTerm + 1 });
+  return [postponeRepeat(outranked, now), []];
 }
 
 /** Whether a vote request comes from another candidate of this candidate's term. */

@@ -131,6 +131,17 @@ export function yieldTurn(context: RaftContext, now: Micros): RaftContext {
   return changeContext(context, { electionDeadline });
 }
 
+/**
+ * A node that withdraws gives the better candidate one interval before it repeats its own pre-vote,
+ * unless its ordinary timeout comes first.
+ */
+export function postponeRepeat(context: RaftContext, now: Micros): RaftContext {
+  const timeoutAt = context.leaderLoss?.timeoutAt ?? now;
+  const electionDeadline = Math.min(now + staggerMicros(context), timeoutAt);
+  if (timeoutAt <= now || context.electionDeadline >= electionDeadline) return context;
+  return changeContext(context, { electionDeadline });
+}
+
 /** Sends a pre-vote to the leader alone. A live leader refuses it, and wakes if it is asleep. */
 export function probeLeader({ leaderId, currentTerm, log }: RaftContext): RaftEffect {
   const end = { lastIndex: log.lastIndex, lastTerm: lastTerm(log) };

@@ -180,10 +180,10 @@ export class Reconciler {
     return { kind: 'announceResult', payload: new Uint8Array() };
   }
 
-  /** Fetches the layout after `delayMs`. The host calls this when it loses a server. */
-  wake(delayMs = 0): void {
+  /** Fetches the layout now. The host calls this when a server has become unreachable. */
+  wake(): void {
     this.#isStale = true;
-    if (this.#isRunning) this.#hurry(delayMs);
+    if (this.#isRunning) this.#hurry();
   }
 
   /** Reports a local replica that is down because its files are corrupt or missing. */
@@ -226,9 +226,9 @@ export class Reconciler {
     });
   }
 
-  #hurry(delayMs = 0): void {
+  #hurry(): void {
     this.#pollMs = POLL_MS_MIN;
-    this.#schedule(delayMs);
+    this.#schedule(0);
   }
 
   #schedule(delayMs: number): void {

@@ -347,6 +347,20 @@ test('failure hints: until its ordinary timeout, a node withdraws for each bette
   t.strictSame([roleAfterRival(), roleAfterRival()], ['follower', 'follower']);
   a.advance(TIMEOUT_MS);
   t.equal(roleAfterRival(), 'preCandidate');
+  a.from('c').appendEntries();
+  t.equal(roleAfterRival(), 'follower', 'after the leader has returned');
+});
+
+test('failure hints: a node that withdraws asks again after one interval', async (t) => {
+  for (const pausedMs of [0, 3]) {
+    const a = followerOf('c', { staggeredElections: true });
+    a.handle(HINT);
+    a.advance(1);
+    a.from('b').preVoteResult({ term: 2, isGranted: false });
+    a.pause(pausedMs);
+    a.from('b').preVote({ term: 3, lastTerm: 2, lastIndex: 99 });
+    t.equal(millisUntilCampaign(a), 5, `after a pause of ${pausedMs} ms`);
+  }
 });
 
 test('failure hints: a refused pre-vote is repeated until every voter has timed out', async (t) => {

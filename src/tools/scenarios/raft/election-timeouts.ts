@@ -75,14 +75,11 @@ function restartsTimeout({ name, before, event, after: { context } }: Step): boo
   if (context.votedFor === name && context.currentTerm !== before?.context.currentTerm) return true;
   // A node does not campaign until its term is on disk.
   if (event.type === 'electionTimer') return context.termToken !== null;
-  // After its ordinary timeout, a pre-candidate withdraws at most once per term. If its timer is
-  // late, `follow` restarts the expired timeout. Otherwise the node would at once compete with the
-  // better candidate again.
+  // A pre-candidate withdraws at most once per term. If its timer is late, `follow` restarts the
+  // expired timeout. Otherwise the node would at once compete with the better candidate again.
   if (event.type === 'preVote' && before !== undefined) {
-    const { outrankedTerm, electionDeadline, leaderLoss } = before.context;
-    const isEarly = event.now < (leaderLoss?.timeoutAt ?? 0);
-    const hasWithdrawn = context.outrankedTerm > (isEarly ? context.currentTerm : outrankedTerm);
-    if (hasWithdrawn && electionDeadline <= event.now) return true;
+    const { outrankedTerm, electionDeadline } = before.context;
+    if (context.outrankedTerm > outrankedTerm && electionDeadline <= event.now) return true;
   }
   if (!('from' in event) || event.term !== context.currentTerm) return false;
   // A candidate also waits for a rival, to resolve a split vote.
