@@ -29,7 +29,7 @@ import { packageVersion } from '../../runtime/platform/package-version.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { OnDemandCheck } from '../../runtime/support/on-demand.js';
-import { performance, sleep } from '../../runtime/support/timers.js';
+import { performance, setTimeout, sleep } from '../../runtime/support/timers.js';
 import type { ConfigurationFallback } from '../clients/configuration-fallback.js';
 import type { ShardEndpoint } from '../clients/shard-endpoint.js';
 import { askPeer, askPeerWith } from '../identity/ask-peer.js';
@@ -299,7 +299,7 @@ export class Peers {
 
   #disconnected(server: string): void {
     if (!this.#connected.delete(server)) return;
-    this.#store.placement.wake(CONTROLLER_DELAY_MS);
+    setTimeout(() => this.#store.placement.wake(), CONTROLLER_DELAY_MS).unref();
     this.#requestChecks();
   }
 
