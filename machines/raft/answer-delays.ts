@@ -9,13 +9,13 @@
  */
 import type { Micros } from './messages.js';
 
+/** The follower waits for this multiple of a remembered delay. */
+const DELAY_FACTOR = 5;
 /**
- * The follower waits for this multiple of the longest delay. That delay may be a single pause,
- * which must not slow down the next failover much.
+ * A single delay below `microsMax` has a smaller factor. Most machines have such delays, and they
+ * do not indicate load, distance or a pause that could cause an election.
  */
-const LONGEST_FACTOR = 2;
-/** Under load, a rare delay is several times as long as those that recur. */
-const RECURRING_FACTOR = 5;
+const SHORT_DELAY = { microsMax: 30_000, factor: 2 };
 /**
  * The longest delay counts for this long. A leader that pauses again within this time is kept, so
  * pauses cause at most one election in this time.
@@ -54,10 +54,9 @@ export const NO_DELAYS: AnswerDelays = { samples: 0, longest: NO_PEAK, recurring
 
 /** The wait that the remembered delays justify at the time `now`. */
 export function learnedWait({ longest, recurring }: AnswerDelays, now: Micros): Micros {
-  return Math.max(
-    LONGEST_FACTOR * longestAt(longest, now),
-    RECURRING_FACTOR * recurringAt(recurring, now),
-  );
+  const longestMicros = longestAt(longest, now);
+  const factor = longestMicros < SHORT_DELAY.microsMax ? SHORT_DELAY.factor : DELAY_FACTOR;
+  return Math.max(factor * longestMicros, DELAY_FACTOR * recurringAt(recurring, now));
 }
 
 /** Adds the delay of an answer that arrived at the time `now`. */

@@ -134,7 +134,10 @@ export const ELECTION_MS = [300, 600] as const;
 /** For clusters, where latency varies more. Two rounds after a split vote still fit in 3 s. */
 export const ELECTION_BETWEEN_MS = [600, 1_200] as const;
 const HEARTBEAT_BETWEEN_MICROS = 100_000;
-/** Half of this must exceed `DEFERRAL_MICROS`, or a deferred follower's entries would be late. */
+/**
+ * Half of this must exceed `DEFERRAL_MICROS` plus the interval between writes. Otherwise a deferred
+ * follower expects only heartbeats, and notices a silence later.
+ */
 export const SILENCE_MICROS = 64_000;
 /**
  * How long a leader delays sending entries to a deferred follower. Under load a commit takes

@@ -111,8 +111,8 @@ test('silence: messages from other nodes or terms do not end the suspicion', asy
 });
 
 test('silence: the wait follows the delay of answers, up to the election timeout', async (t) => {
-  const waits = [8, 30, 60, 240].map((it) => millisUntilCampaign(makeBusy(idleFollower(it))));
-  t.strictSame(waits, [81, 101, 161, BY_TIMEOUT]);
+  const waits = [8, 25, 60, 100].map((it) => millisUntilCampaign(makeBusy(idleFollower(it))));
+  t.strictSame(waits, [81, 91, 341, BY_TIMEOUT]);
 });
 
 test('silence: delays at startup are forgotten within a few samples', async (t) => {
@@ -136,11 +136,11 @@ test('silence: a single delay expires in seconds, and a recurring one fades in m
   const seconds = [0, 13, 15, 60, 120];
   t.strictSame(
     seconds.map((it) => waitAfter(1, it)),
-    [119, 119, 81, 81, 81],
+    [236, 236, 81, 81, 81],
   );
   t.strictSame(
     seconds.map((it) => waitAfter(2, it)),
-    [190, 174, 172, 115, 81],
+    [236, 236, 172, 115, 81],
   );
 });
 
@@ -168,7 +168,7 @@ test('silence: a follower learns from a leader that it replaced too early', asyn
     a.from('c').preVoteResult({ term: 2, isGranted: false });
     return millisUntilCampaign(makeBusy(a, 'b'));
   };
-  t.equal(waitAfterReturn(50), 40 + 100 + 20);
+  t.equal(waitAfterReturn(50), 40 + 250 + 20);
   t.equal(waitAfterReturn(600), 40 + 40 + 20, 'that leader had really failed');
 });
 

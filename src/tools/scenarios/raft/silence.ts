@@ -50,7 +50,7 @@ const ACTIVITIES = [
   { name: 'sleeping', idleMicros: 2 * CLUSTER_OPTIONS.sleepMicros, failoverMicros: 150 * MILLI },
 ] as const;
 /** Without learning, the followers would replace the leader during the third pause. */
-const PAUSES_MILLIS = [45, 52, 65, 85, 115, 150, 190, 240];
+const PAUSES_MILLIS = [45, 52, 65, 100, 140, 200, 280];
 const LATENCIES_MILLIS = [10, 20, 35, 50, 50, 50];
 
 /** Failover takes at most `FORGOTTEN.failoverMicros` when the last hiccup is this old. */
