@@ -121,7 +121,10 @@ async function checkFamily(page: Page, total: string, starting: string): Promise
 
 /** Leaves one message waiting on the link. */
 async function cutReliableLink(t: Test, page: Page): Promise<void> {
-  await page.click('[data-actor="customer"]');
+  const subject = await page.evaluate(`
+    document.querySelector('[data-actor="customer"]').dispatchEvent(new MouseEvent('click'));
+    document.querySelector('.actions .subject').textContent`);
+  t.equal(subject, 'customer', 'the toolbar follows a click before the next frame');
   await page.selectOption('[data-do="link"]', 'shipping');
   await shows(page, '.why', 'Each message arrives exactly once');
   await page.locator('[data-do="restore"]').waitFor();

@@ -11,7 +11,7 @@ import { isOwnScenario } from '../model/scenarios.js';
 import { splitOf } from '../model/split.js';
 import { outcomeOf } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
-import type { App, Selection, View } from './app.js';
+import type { App, View } from './app.js';
 import { button, h, set } from './dom.js';
 import {
   actorsShown,
@@ -51,7 +51,6 @@ export class ActionsBar implements View {
     'aria-label': 'Actions',
   });
   #drawn = '';
-  #selection: Selection | undefined;
 
   constructor(parent: HTMLElement) {
     parent.append(this.#element);
@@ -76,13 +75,17 @@ export class ActionsBar implements View {
     this.#drawn = '';
   }
 
-  /** Redraws immediately when the selection changes, so that no button acts on the old one. */
+  /** Draws a new run in its first frame. */
   draw(app: App): void {
-    if (app.selection !== this.#selection) this.drawThrottled(app);
+    if (this.#drawn === '') this.drawThrottled(app);
+  }
+
+  /** Redraws immediately, so that no button acts on the previous selection. */
+  onSelect(app: App): void {
+    this.drawThrottled(app);
   }
 
   drawThrottled(app: App): void {
-    this.#selection = app.selection;
     const key = keyOf(app);
     if (key !== this.#drawn) this.#rebuild(app);
     this.#drawn = key;

@@ -36,6 +36,8 @@ export interface View {
   drawThrottled?(app: App): void;
   /** Called when a different run is opened. */
   reset?(app: App): void;
+  /** Called at once when the selection changes, whereas the next frame may come much later. */
+  onSelect?(app: App): void;
 }
 
 interface NoticeOptions {
@@ -196,6 +198,7 @@ export class App {
       const tab = this.liveChoice.tab === 'store' ? 'store' : 'raft';
       this.liveChoice = { tab, group: groupPrefix(selection.actor) };
     }
+    for (const view of this.#views) view.onSelect?.(this);
     this.changed();
   }
 
