@@ -15,7 +15,7 @@ import {
   SYSTEM_THREAD,
 } from '../dist/src/runtime/platform/bundle.js';
 import { bundleWithNotices, staticImportsOf } from './bundler.mjs';
-import { bundleInChunks } from './chunks.mjs';
+import { bundleInChunks, pureNodeModules } from './chunks.mjs';
 
 const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
 const OUT = join(DIST, 'bundles');
@@ -117,7 +117,7 @@ function makeCliBundle() {
     /\bcommands(\.js$|[\\/])/.test(relative(DIST, importer))
       ? BUNDLED_COMMANDS.some((it) => path.startsWith(`./${it}-`))
       : !COMPILER.test(path) && path !== './exposition.js';
-  const entry = "export * from './tools/cli/run.js';";
+  const entry = "export * from './tools/cli/run.js'; export * from './tools/cli/commands.js';";
   return bundleInChunks(optionsOf('cli', entry, [externalLazyImports(isInside)]));
 }
 
@@ -165,9 +165,18 @@ const SYSTEM_ENTRY = `
   export default (boot) => runThread(boot, async () => UserModule.of(thread));
 `;
 
+const KV_ENTRY = `
+  import { defineCommand } from './tools/cli/command.js';
+  import { kv } from './tools/cli/commands/kv.js';
+  import { runKv } from './tools/cli/kv-run.js';
+  export * from './tools/cli/run.js';
+  export const COMMANDS = [defineCommand({ ...kv, run: runKv })];
+`;
+
 const bundles = await Promise.all([
   makeActorBundle(),
   makeCliBundle(),
+  make('kv', KV_ENTRY, [pureNodeModules, externalLazyImports(() => false)]),
   makeSystemBundle('system', SYSTEM_ENTRY),
   makeSystemBundle('search', "export { default } from './tools/cli/sim-module.js';", [
     externalLazyImports((path) => path !== './sim-module-kinds.js'),

@@ -16,7 +16,7 @@ const DYNAMIC_IMPORT = /import(?=\(\s*"\.\/[^"]+")/g;
 const EXPORTS = /export\{([^}]*)\};$/m;
 
 /** Lets esbuild remove unused imports of Node.js modules, which take time to load. */
-const pureNodeModules = {
+export const pureNodeModules = {
   name: 'pure-node-modules',
   setup({ onResolve }) {
     onResolve({ filter: /^\w/ }, ({ path }) => {

@@ -4,7 +4,6 @@ import type { Network } from '../runtime/router/network.js';
 import type { Abortable } from '../runtime/support/aborted.js';
 import type { BackupInfo } from './backup/backup-file.js';
 import type { BackupDestination } from './backup/save-backup.js';
-import { backUp } from './backup/take-backup.js';
 import type { Store } from './store.js';
 import type { StoreAccess } from './store-access.js';
 
@@ -50,7 +49,7 @@ export class StoreHandle {
    * await store.backup('store.backup');
    */
   async backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
-    return backUp(this.#store.backupSubject, destination, options);
+    return this.#store.backup(destination, options);
   }
 
   /**

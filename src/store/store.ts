@@ -11,9 +11,11 @@ import { usage } from '../runtime/support/errors.js';
 import { assertRealTimers } from '../runtime/support/fake-timers.js';
 import { BOOLEAN, checkOptions, FUNCTION, TIMEOUT } from '../runtime/support/misspelt.js';
 import { setImmediate } from '../runtime/support/timers.js';
+import type { BackupInfo } from './backup/backup-file.js';
 import { readPendingRestore } from './backup/pending-restore.js';
+import type { BackupDestination } from './backup/save-backup.js';
 import { ensureStoreId } from './backup/store-id.js';
-import type { BackupSubject } from './backup/take-backup.js';
+import { type BackupSubject, backUp } from './backup/take-backup.js';
 import { JOIN_OPTIONS, type JoinOptions } from './bootstrap/join-check.js';
 import { joinCluster } from './bootstrap/join-cluster.js';
 import { refuseClients } from './remote/refuse-clients.js';
@@ -203,6 +205,10 @@ export class Store<T extends Topology = Topology> {
     if (this.topology.description.cluster !== undefined) return undefined;
     this.#id ??= ensureStoreId(this.#dataDir);
     return this.#id;
+  }
+
+  backup(destination: BackupDestination, options?: Abortable): Promise<BackupInfo> {
+    return backUp(this.backupSubject, destination, options);
   }
 
   /** The store as `takeBackup` needs it. */

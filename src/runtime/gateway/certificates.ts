@@ -7,10 +7,11 @@
 import type { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { createSecureContext, type SecureContext } from 'node:tls';
+import type { SecureContext } from 'node:tls';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { ConclaveError } from '../support/errors.js';
 import { unixMs } from '../support/timers.js';
+import { nodeTls } from '../tls/node-tls.js';
 import {
   assertPath,
   certificateNames,
@@ -62,7 +63,7 @@ export class Certificates extends TlsFiles {
   /** The context for dialling with this version of the files. Creating one parses all of them. */
   contextOf(contents: TlsContents): SecureContext {
     return getOrAdd(this.#contexts, contents, () =>
-      createSecureContext({ ...contents.pem, ...PEER_TLS }),
+      nodeTls().createSecureContext({ ...contents.pem, ...PEER_TLS }),
     );
   }
 

@@ -8,9 +8,10 @@
  */
 import { constants, X509Certificate } from 'node:crypto';
 import { createServer, isIP, connect as netConnect, type Socket } from 'node:net';
-import { type TLSSocket, connect as tlsConnect } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { ConnectionLimit } from '../platform/connection-limit.js';
 import { ConclaveError } from '../support/errors.js';
+import { nodeTls } from '../tls/node-tls.js';
 import { isTlsHandshake, TlsAcceptor } from '../tls/tls-acceptor.js';
 import { certificateNames, type TlsContents } from '../tls/tls-files.js';
 import { peerCertificate, TrustWatch } from '../tls/trust-watch.js';
@@ -88,7 +89,7 @@ export class SocketTransport implements Transport {
   #startTls(socket: Socket, host: string, files: Certificates, handler: DialHandler): TLSSocket {
     const contents = files.current;
     let peer: X509Certificate | undefined;
-    const secure = tlsConnect({
+    const secure = nodeTls().connect({
       socket,
       host,
       // Server Name Indication allows host names only, not IP addresses.

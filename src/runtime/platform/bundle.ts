@@ -4,7 +4,9 @@
  * thread can use one only if it shares no classes with user code. A MapReduce app needs none, and
  * the bundles that run or search a system leave out the modules of `conclave/system`.
  */
-import { existsSync } from 'node:fs';
+
+/** An `import` of `node:fs` would also load its streams and promises, which slows each command. */
+const { existsSync } = process.getBuiltinModule('node:fs');
 
 /** A bundler would try to resolve a folder that is directly relative to the module's URL. */
 const HERE = new URL(import.meta.url);
@@ -41,6 +43,16 @@ export const SYSTEM_THREAD = 'services/system/thread.js';
 export function bundle(name: string): string | undefined {
   const file = new URL(`${name}.cjs`, BUNDLES);
   return existsSync(file) ? file.href : undefined;
+}
+
+/**
+ * Returns the URL of the bundle that runs this command line, or undefined if there is none. Scripts
+ * start `kv` once for each key, so it also has a bundle without the other commands.
+ */
+export function bundleOfCommand(words: readonly string[]): string | undefined {
+  if (words[0] === 'kv') return bundle('kv');
+  const command = words.find((word) => !word.startsWith('-'));
+  return command === undefined || BUNDLED_COMMANDS.includes(command) ? bundle('cli') : undefined;
 }
 
 /** Whether a module belongs to this package. */

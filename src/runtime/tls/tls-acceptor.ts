@@ -8,8 +8,9 @@
  * thread's open connections, which include those of Raft.
  */
 import type { Socket } from 'node:net';
-import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
+import type { Server, TLSSocket, TlsOptions } from 'node:tls';
 import { clearTimeout, setImmediate, setTimeout } from '../support/timers.js';
+import { nodeTls } from './node-tls.js';
 import type { TlsContents, TlsFiles } from './tls-files.js';
 
 /** Exactly one of these is called for each connection. */
@@ -44,7 +45,7 @@ export class TlsAcceptor {
     const requestCert = files.paths.ca !== undefined;
     this.#options = { ...options, requestCert, rejectUnauthorized: false };
     this.#contents = files.current;
-    this.#server = createServer({ ...this.#options, ...this.#contents.pem });
+    this.#server = nodeTls().createServer({ ...this.#options, ...this.#contents.pem });
     this.#server.on('secureConnection', (socket) => {
       const secured = this.#pending.get(endpointsOf(socket));
       if (secured === undefined) socket.destroy();

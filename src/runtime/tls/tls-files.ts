@@ -6,9 +6,9 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { basename } from 'node:path';
-import { checkServerIdentity, createSecureContext } from 'node:tls';
 import { ConclaveError, codeOf, messageOf } from '../support/errors.js';
 import { decodeLeniently } from '../text/text-encoding.js';
+import { nodeTls } from './node-tls.js';
 
 const PEM = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;
 const PEM_START = /-----BEGIN (TRUSTED )?CERTIFICATE-----/g;
@@ -119,7 +119,7 @@ export function expiryWarning(
  */
 export function certificateNames(certificate: X509Certificate, host: string): boolean {
   if (isIP(host) === 0)
-    return checkServerIdentity(host, certificate.toLegacyObject()) === undefined;
+    return nodeTls().checkServerIdentity(host, certificate.toLegacyObject()) === undefined;
   const withoutZone = host.replace(/%.*$/, '');
   return certificate.checkIP(withoutZone) !== undefined;
 }
@@ -172,7 +172,7 @@ function readContents(paths: TlsPaths): TlsContents {
   }
   const pem = { cert, key: key.pem, ...(ca && { ca: ca.pem }) };
   try {
-    createSecureContext(pem);
+    nodeTls().createSecureContext(pem);
   } catch (cause) {
     throw invalid(`${paths.cert} cannot be used for TLS: ${messageOf(cause)}`, cause);
   }

@@ -3,7 +3,8 @@
  * most ten times per second and stops its timer when the bar stops. This file formats the line, so
  * that it always fits the terminal.
  */
-import { SingleBar } from 'cli-progress';
+import { createRequire } from 'node:module';
+import type { SingleBar } from 'cli-progress';
 import type { Colours } from './colours.js';
 import { formatDuration } from './quantities.js';
 
@@ -18,6 +19,8 @@ export interface ProgressStep {
   /** Extra text such as `31.0 MiB`, shown if the terminal is wide enough. */
   readonly detail?: string;
 }
+
+const load = createRequire(import.meta.url);
 
 const BAR_WIDTH_MAX = 40;
 const BAR_WIDTH_MIN = 10;
@@ -58,7 +61,9 @@ export class Progress {
   }
 
   #draw(stream: NodeJS.WriteStream): void {
-    this.#bar = new SingleBar({
+    // Most commands draw no bar, and start sooner without the library.
+    const library: typeof import('cli-progress') = load('cli-progress');
+    this.#bar = new library.SingleBar({
       stream,
       format: () => this.#line(stream.columns || 80),
       clearOnComplete: true,

@@ -7,8 +7,7 @@ import { packageVersion } from '../../runtime/platform/package-version.js';
 import { SENDS_SIGNALS } from '../../runtime/platform/system.js';
 import { isCorruption } from '../../runtime/storage/corruption.js';
 import { sleep } from '../../runtime/support/timers.js';
-import { exitCodeOf, type Invocation } from './command.js';
-import { COMMANDS } from './commands.js';
+import { type CommandSpec, exitCodeOf, type Invocation } from './command.js';
 import { Interruption } from './interruption.js';
 import { watchShell } from './npm-shell.js';
 import { Output, type OutputSettings } from './output.js';
@@ -18,7 +17,10 @@ import { asksForJson, parseCommandLine } from './program.js';
 const LOG_DRAIN_MS = 2_000;
 
 /** Runs the command line `words` (without the program name) and exits the process. */
-export async function runToExit(words: readonly string[], specs = COMMANDS): Promise<never> {
+export async function runToExit(
+  words: readonly string[],
+  specs: readonly CommandSpec[],
+): Promise<never> {
   const interruption = new Interruption();
   let output = outputFor({
     json: asksForJson(words),

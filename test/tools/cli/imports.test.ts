@@ -12,7 +12,7 @@ const read = (path: string): string => readFileSync(join(ROOT, 'dist', path), 'u
 
 /** Returns the modules that these files of the CLI load at once, at any depth. */
 function loadedBy(...names: string[]): string[] {
-  const loaded = new Set(['run', ...names].map((name) => `src/tools/cli/${name}.js`));
+  const loaded = new Set(['run', 'commands', ...names].map((name) => `src/tools/cli/${name}.js`));
   for (const file of loaded) {
     for (const [, path = ''] of read(file).matchAll(STATIC_IMPORT)) {
       loaded.add(posix.join(file, '..', path));
@@ -41,6 +41,13 @@ test('imports: kv and mapreduce load no server, and serve does', async (t) => {
   t.same(matching(loadedBy('kv-run'), SERVER), []);
   t.same(matching(loadedBy('mapreduce-filter', 'mapreduce-job'), SERVER), []);
   t.not(matching(loadedBy('serve-run'), SERVER).length, 0);
+});
+
+test('imports: the bundle of kv has no server, backup or other command', async (t) => {
+  const { sources } = JSON.parse(read('bundles/kv.cjs.map'));
+  t.same(matching(sources, /\/(store\/store\.|bootstrap\/|take-backup|cli-progress)/), []);
+  t.match(matching(sources, /\/cli\/commands\//), { length: 1, 0: /kv\.[jt]s$/ });
+  t.notMatch(read('bundles/kv.cjs'), /require\(\s*"node:tls"/);
 });
 
 test('imports: a search loads the TypeScript compiler only on demand', async (t) => {
