@@ -68,6 +68,18 @@ test('batches: a file that changes a global fails, unless it has its own process
   const { text } = await failuresOf(t, { patches, good: PASSES });
   t.match(text, /patches changed globalThis\.setImmediate: .*Own process/);
   const files = filesOf(t, { a: PASSES, marked: '// Own process: a test.', b: PASSES, c: PASSES });
-  const names = planBatches(files, 2).map((batch) => batch.map(({ name }) => name));
+  const names = planBatches(files, 8).map((batch) => batch.map(({ name }) => name));
   t.same(names, [['a', 'b'], ['marked'], ['c']]);
+});
+
+test('batches: the last ones are smaller, and no file is left out', async (t) => {
+  const files = Array.from({ length: 60 }, (_, at) => {
+    return { path: `${at}`, name: `${at}`, expectedSeconds: 1 };
+  });
+  const batches = planBatches(files, 12);
+  t.same(batches.flat(), files);
+  t.same(
+    batches.map((batch) => batch.length),
+    [12, 12, 12, 8, 5, 3, 3, 3, 2],
+  );
 });

@@ -44,16 +44,22 @@ function needsOwnProcess(file: string): boolean {
   return false;
 }
 
-/** Puts consecutive files together, because the files of one folder load the same modules. */
+/**
+ * Puts consecutive files together, because the files of one folder load the same modules. The last
+ * batches are smaller, so that no core is idle for a whole batch at the end of the run.
+ */
 export function planBatches(files: readonly TestFile[], secondsMax: number): TestFile[][] {
   const batches: TestFile[][] = [];
   let open: TestFile[] = [];
-  for (const file of files) {
+  let openSecondsMax = 0;
+  for (const [at, file] of files.entries()) {
     if (file.expectedSeconds >= secondsMax || needsOwnProcess(file.path)) {
       batches.push([file]);
       continue;
     }
-    if (open.length === 0 || secondsOf(open) + file.expectedSeconds > secondsMax) {
+    if (open.length === 0 || secondsOf(open) + file.expectedSeconds > openSecondsMax) {
+      const remaining = secondsOf(files.slice(at));
+      openSecondsMax = Math.min(secondsMax, Math.max(secondsMax / 4, remaining / 3));
       open = [];
       batches.push(open);
     }
