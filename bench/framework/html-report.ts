@@ -30,7 +30,7 @@ header { display: flex; flex-wrap: wrap; align-items: baseline; justify-content:
 h1 { font-size: 1.5rem; margin: 0; letter-spacing: -0.02em; }
 h2 { font-size: 1.15rem; margin: 2rem 0 0.5rem; }
 p, figcaption { color: var(--faint); margin: 0.3rem 0; } .warning { color: var(--warning); }
-header p, section p, .conditions, footer { font-size: 0.8rem; }
+header p, section p, .conditions, footer { font-size: 0.8rem; } .conditions { margin-top: 0.8rem; }
 .cards { display: grid; gap: 0.8rem; margin-top: 0.9rem;
   grid-template-columns: repeat(auto-fit, minmax(13rem, 1fr)); }
 .card { background: var(--paper); border: 1px solid var(--grid); border-radius: 10px;
@@ -148,7 +148,7 @@ function timeline(spans: readonly Span[]): string {
     const width = `calc((100% - 7rem) * ${(ms / longestMs).toFixed(2)})`;
     return `<div>kill<b style="width:${width}">${labelOf(span)}</b>${end}</div>`;
   });
-  const caption = tag('p', "Conclave's kill that is closest to both medians, drawn to scale.");
+  const caption = tag('p', 'The trial whose two times are closest to their medians, drawn to scale.');
   const picture = [tag('h2', TIMELINE_TITLE), ...bars, caption].join('');
   return spans.length === 0 ? '' : `<div class="card timeline">${picture}</div>`;
 }

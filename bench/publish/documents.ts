@@ -68,9 +68,9 @@ export function warningOf(results: Results, steps: readonly string[]): string | 
   return flaws.length > 0 ? `Preliminary results, from ${flaws.join(' on ')}.` : undefined;
 }
 
-function boldWarningOf(results: Results, steps: readonly string[]): string {
+function boldWarningsOf(results: Results, steps: readonly string[]): string[] {
   const warning = warningOf(results, steps);
-  return warning === undefined ? '' : `**${warning}** `;
+  return warning === undefined ? [] : [`**${warning}**`];
 }
 
 /** Returns the command line of a step's results, or the one that would measure them. */
@@ -85,9 +85,10 @@ function overview(results: Results): string {
   const reports = reportsOf(results, OVERVIEW);
   const headlines = headlinesOf(reports);
   if (headlines.length === 0) return line;
-  const text = [...setupsOf(reports), ...definitionsOf(headlines)].join(' ');
+  const warnings = boldWarningsOf(results, [OVERVIEW]);
+  const text = [...warnings, ...setupsOf(reports), ...definitionsOf(headlines)].join(' ');
   const table = markdownTable(figureTable(headlines));
-  return [line, table, wrap(boldWarningOf(results, [OVERVIEW]) + text)].join('\n\n');
+  return [line, table, wrap(text)].join('\n\n');
 }
 
 /** Names the commits and the machines of the results. */
@@ -127,8 +128,8 @@ export function publishedLosses(results: Results): Figure[] {
 function losses(results: Results): string {
   const figures = publishedLosses(results);
   if (figures.length === 0) return NO_RESULTS;
-  const warning = boldWarningOf(results, [...results.keys()]).trim();
-  return [markdownTable(figureTable(figures)), warning].join('\n\n').trim();
+  const warnings = boldWarningsOf(results, [...results.keys()]);
+  return [markdownTable(figureTable(figures)), ...warnings].join('\n\n');
 }
 
 /**
@@ -159,9 +160,9 @@ function summary(results: Results): string {
   });
   const link = (text: string, id: string): string => `[${text}](docs/start/benchmarks.md#${id})`;
   const steps = [OVERVIEW, 'replicated', ...FURTHER_ROWS.map(([step]) => step)];
-  const warning = boldWarningOf(results, steps);
   const conditions = [
-    `${warning}Medians of \`npm run bench -- --runs ${reports[0]?.runs}\`: three servers and ` +
+    ...boldWarningsOf(results, steps),
+    `Medians of \`npm run bench -- --runs ${reports[0]?.runs}\`: three servers and ` +
       `their clients share ${machine.cores} cores.`,
     'Writes have 256 bytes, and are synced to disk. The tuned etcd has short election timeouts.',
     `¹ ${link('`bench throughput --latency 10ms`', 'servers-at-a-distance')}. ` +

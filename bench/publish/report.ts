@@ -23,7 +23,8 @@ const ADVICE = /: raise --/;
 
 const INTRODUCTION =
   'Each figure is the median of three runs, and ± is half their range. Counts and worst trials ' +
-  'cover all runs. docs/start/benchmarks.md describes the method of each benchmark.';
+  'cover all runs. The <a href="../start/benchmarks.md">manual</a> describes the method of each ' +
+  'benchmark.';
 
 const heading = (id: string, text: string): string => `<a id="${id}"></a>${tag('h2', text)}`;
 
@@ -57,8 +58,8 @@ export function publishedReport(results: Results): string {
   const links = [OVERVIEW, 'losses', ...steps].map((id) => `<a href="#${id}">${id}</a>`);
   return htmlPage([
     '<header><h1>Conclave benchmarks</h1></header>',
+    `<p>${INTRODUCTION}</p>`,
     tag('p', provenance(results)),
-    tag('p', INTRODUCTION),
     `<p>${links.join(' · ')}</p>`,
     section(results, OVERVIEW, [
       headlineCards(overview),
