@@ -48,7 +48,7 @@ spec:
               labelSelector: { matchLabels: { app: conclave } }
       containers:
         - name: conclave
-          image: registry.example/conclave:0.9.0
+          image: registry.example/conclave:0.10.0
           command: [conclave, serve]
           args:
             - --join=conclave-0.conclave,conclave-1.conclave,conclave-2.conclave

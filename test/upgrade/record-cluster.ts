@@ -1,12 +1,13 @@
 /**
- * `node record-cluster.js redis|store|durable`: fills a cluster of three servers in the folder of
- * that name, and kills this process. Each kind of data is in the snapshots, and in the logs after
+ * `node record-cluster.js redis|store|durable|system`: fills a cluster of three servers in the folder
+ * of that name, and kills this process. Each kind of data is in the snapshots, and in the logs after
  * them. `released-clusters.system.test.ts` opens the clusters.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { fromPromise } from 'xstate';
 import { type KvStore, startDurable, startServer, startStore } from '../../src/entry/lazy.js';
+import { startSystem } from '../../src/services/system/index.js';
 import {
   bracedKeysOf,
   courier,
@@ -16,6 +17,9 @@ import {
   membersOf,
 } from '../runtime/storage/released-clusters.js';
 import { order, PLACES, TEN_YEARS_MS } from '../runtime/storage/released-contents.js';
+import type ledger from '../runtime/storage/released-ledger.js';
+import { HOLDS_PAYOUTS, LEDGER_MODULE } from '../runtime/storage/released-ledger.js';
+import { fillLedger } from '../runtime/storage/released-ledger-contents.js';
 import { WireClient } from '../services/redis/wire-client.js';
 
 type Admin = Pick<ReturnType<KvStore['admin']>, 'move' | 'query' | 'snapshot'>;
@@ -96,7 +100,28 @@ async function recordDurable(): Promise<void> {
   assert.equal(timers.length, 2, 'a timer has fired: record again');
 }
 
-const RECORDERS = { redis: recordRedis, store: recordStore, durable: recordDurable };
+/** A system has one group, so no shard moves. */
+async function recordSystem(): Promise<void> {
+  process.env[HOLDS_PAYOUTS] = '1';
+  const starts = membersOf(kind).map((member) => {
+    return startSystem<typeof ledger>({ ...member, module: LEDGER_MODULE, onEvent: () => {} });
+  });
+  const servers = await Promise.all(starts as Three<(typeof starts)[number]>);
+  for (const place of PLACES) {
+    await fillLedger(servers[0], place, kind);
+    if (place !== 'snapshot') continue;
+    for (const server of servers)
+      await Promise.all([0, 1].map((gid) => server.admin().snapshot(gid)));
+  }
+  await servers[0].backup('system-backup');
+}
+
+const RECORDERS = {
+  redis: recordRedis,
+  store: recordStore,
+  durable: recordDurable,
+  system: recordSystem,
+};
 
 await lockRecordedPorts();
 await RECORDERS[kind as keyof typeof RECORDERS]();

@@ -16,10 +16,12 @@ import { startDurable, startReplicated, startStore } from '../../src/index.js';
 import { packageVersion } from '../../src/runtime/platform/package-version.js';
 import { startSystem } from '../../src/services/system/index.js';
 import { run } from '../installation/forms.js';
+import { courier, mailbox } from '../runtime/storage/released-clusters.js';
 import {
   LONG,
   order,
   PENDING_MS,
+  PLACES,
   range,
   TEN_YEARS_MS,
   TICKER_BYTES_MAX,
@@ -29,6 +31,9 @@ import {
 import { packReleased } from '../runtime/storage/released-data.js';
 import type family from '../runtime/storage/released-family.js';
 import { FAMILY_MODULE, KEYS, REMOVED_KEY } from '../runtime/storage/released-family.js';
+import type ledger from '../runtime/storage/released-ledger.js';
+import { HOLDS_PAYOUTS, LEDGER_MODULE } from '../runtime/storage/released-ledger.js';
+import { fillLedger } from '../runtime/storage/released-ledger-contents.js';
 import type migrated from '../runtime/storage/released-migrated.js';
 import { FINISHED_KEY, MIGRATED_MODULE } from '../runtime/storage/released-migrated.js';
 import type recorded from '../runtime/storage/released-system.js';
@@ -52,6 +57,14 @@ const TALLY = `export default class {
   read() { return this.seen; }
   snapshot() { return this.seen; }
   restore(seen) { this.seen = seen; }
+}`;
+
+const RAFFLE = `export default class {
+  tickets = [];
+  apply() { this.tickets.push([crypto.randomUUID(), Math.random(), Date.now()]); }
+  read() { return this.tickets; }
+  snapshot() { return this.tickets; }
+  restore(tickets) { this.tickets = tickets; }
 }`;
 
 /** The server is killed, so the writes after its snapshots are only in its logs. */
@@ -128,6 +141,27 @@ async function recordStateMachine(): Promise<void> {
   for (const key of range(200)) await tally.submit({ key, at: new Date(key) });
 }
 
+/** Has no snapshot, so a start derives the random values from the seeds in the log again. */
+async function recordSeeds(): Promise<void> {
+  writeFileSync('raffle.mjs', RAFFLE);
+  const options = { stateMachine: 'raffle.mjs', dataDir: 'raffle-data', maxRaftState: -1 };
+  await using raffle = await startReplicated(options);
+  for (const at of range(3)) await raffle.submit(at);
+  writeFileSync('raffle.json', JSON.stringify(await raffle.read(undefined)));
+}
+
+/** Leaves messages that wait for a missing instance, both in a snapshot and in the log. */
+async function recordWaitingMessages(): Promise<void> {
+  const options = { machines: { courier, mailbox }, groups: 1 };
+  await using durable = await startDurable({ ...options, dataDir: 'waiting-data' });
+  for (const [at, place] of PLACES.entries()) {
+    await durable.create('courier', place, { input: place });
+    await until(async () => (await durable.count('mailbox')).waiting > at);
+    if (place === 'snapshot') await durable.store.admin().snapshot(1);
+  }
+  await durable.backup('waiting.backup');
+}
+
 /** Leaves order 190 with a running promise, and order 199 with a used idempotency key. */
 async function recordDurable(): Promise<void> {
   const charge = fromPromise(() => new Promise<string>(() => {}));
@@ -182,6 +216,7 @@ async function recordActors(): Promise<void> {
   await pending.send({ type: 'send', values: VALUES });
   const { received } = (await inbox.getSnapshot()).context;
   assert.deepEqual(received, ['recorded'], 'a timer has fired: record again');
+  await system.close({ finishPromises: false });
 }
 
 /** Leaves members with several records each, a removed member, and a timer with a due time. */
@@ -210,10 +245,19 @@ async function recordMigration(): Promise<void> {
   assert.equal((await member.getSnapshot())?.value, 'paid', 'it has expired: record again');
 }
 
+async function recordLedger(): Promise<void> {
+  process.env[HOLDS_PAYOUTS] = '1';
+  const options = { module: LEDGER_MODULE, dataDir: 'ledger-data', onEvent: () => {} };
+  const system = await startSystem<typeof ledger>(options);
+  for (const place of PLACES) await fillLedger(system, place, 'ledger');
+  await system.backup('ledger-backup');
+  await system.close({ drainMs: 0 });
+}
+
 function recordClusters(cwd: string): void {
   mkdirSync(cwd);
   const program = fileURLToPath(new URL('record-cluster.js', import.meta.url));
-  for (const kind of ['redis', 'store', 'durable']) {
+  for (const kind of ['redis', 'store', 'durable', 'system']) {
     const { signal } = spawnSync(process.execPath, [program, kind], { cwd, stdio: 'inherit' });
     assert.equal(signal, 'SIGKILL', `the ${kind} cluster was not recorded`);
   }
@@ -235,13 +279,16 @@ try {
   await recordEntries();
   await recordChanges();
   await recordStateMachine();
+  await recordSeeds();
   await recordDurable();
+  await recordWaitingMessages();
   await recordRetry();
   await recordSharedDurable();
   await recordSharedHandlers();
   await recordActors();
   await recordFamily();
   await recordMigration();
+  await recordLedger();
   packReleased(root, `released-${release}`);
   recordClusters(join(root, 'clusters'));
   packReleased(join(root, 'clusters'), `clusters-${release}`);

@@ -11,6 +11,7 @@ import {
   startServer,
   startStore,
 } from '../../../src/entry/lazy.js';
+import { startSystem } from '../../../src/services/system/index.js';
 import { pathsBelow } from '../../paths-below.js';
 import { isSelected, scaledTest } from '../../repeats.js';
 import { ask } from '../../store/bootstrap/fleet.js';
@@ -26,6 +27,9 @@ import {
 } from './released-clusters.js';
 import { order, PLACES, TEN_YEARS_MS } from './released-contents.js';
 import { releasesWith, unpackReleased } from './released-data.js';
+import type ledger from './released-ledger.js';
+import { LEDGER_MODULE } from './released-ledger.js';
+import { checkLedger } from './released-ledger-contents.js';
 
 file.setTimeout(0);
 
@@ -45,13 +49,20 @@ const CLOCK_SLACK_MS = 2_000;
 
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
 
+/** A rebuild from the other replicas would hide a misread log id or checksum. */
+const corruptPathsBelow = (folder: string): string[] =>
+  pathsBelow(folder).filter((path) => path.includes('.corrupt'));
+
 function unpack(t: Test, release: string, kind: string): string {
   unpackReleased(t.testdir(), `clusters-${release}`);
   return join(t.testdirName, kind);
 }
 
 /** Starts all servers, and waits until the cluster has the current version. */
-async function open<Server extends AsyncDisposable>(folder: string, service: Service<Server>) {
+async function open<Server extends AsyncDisposable>(
+  folder: string,
+  service: Pick<Service<Server>, 'start'>,
+) {
   const members = membersOf(folder);
   const servers = await Promise.all(members.map((member) => service.start(member)));
   for (const { dataDir } of members) {
@@ -96,11 +107,7 @@ async function checkCluster<Server extends AsyncDisposable>(
   await service.adminOf(server).leave(1);
   await service.check(server);
   t.equal(await service.increment(server), names.length + 1, 'after a restart and a move');
-  // A rebuild from the other replicas would hide a misread log id or checksum.
-  t.same(
-    pathsBelow(folder).filter((path) => path.includes('.corrupt')),
-    [],
-  );
+  t.same(corruptPathsBelow(folder), []);
 }
 
 async function checkRedis(t: Test, release: string): Promise<void> {
@@ -189,15 +196,32 @@ async function checkDurable(t: Test, release: string): Promise<void> {
   });
 }
 
+async function checkSystem(t: Test, release: string): Promise<void> {
+  const folder = unpack(t, release, 'system');
+  const start = (options: object) =>
+    startSystem<typeof ledger>({ ...options, module: LEDGER_MODULE });
+  await using _ports = await lockRecordedPorts();
+  for (const _start of ['after the kill', 'after a restart']) {
+    await using cluster = await open(folder, { start });
+    for (const server of cluster.servers) await checkLedger(t, server, folder);
+  }
+  t.same(corruptPathsBelow(folder), []);
+  await using restored = await start({ dataDir: `${folder}-backup` });
+  await checkLedger(t, restored, folder);
+}
+
 const RELEASES = releasesWith('clusters');
 /** The system suite opens the oldest durable cluster. Rolling upgrades cover the newest release. */
 const SAMPLE = ['0.2.0 durable'];
-const CHECKS = { redis: checkRedis, store: checkStore, durable: checkDurable };
+const CHECKS = { redis: checkRedis, store: checkStore, durable: checkDurable, system: checkSystem };
+/** The first release that has each kind of cluster, unless all have it. */
+const SINCE: Record<string, string> = { durable: '0.2.0', system: '0.10.0' };
 
 for (const release of RELEASES) {
   for (const [kind, check] of Object.entries(CHECKS)) {
     const name = `${release} ${kind}`;
-    if (name === '0.1.1 durable' || !isSelected(name, SAMPLE)) continue;
+    const isRecorded = RELEASES.indexOf(release) >= RELEASES.indexOf(SINCE[kind] ?? release);
+    if (!isRecorded || !isSelected(name, SAMPLE)) continue;
     scaledTest(`${name}: a killed cluster opens whole, upgrades and restarts`, (t) => {
       return check(t, release);
     });

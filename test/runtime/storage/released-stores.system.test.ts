@@ -23,7 +23,7 @@ import { WireClient } from '../../services/redis/wire-client.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
 import { checkRevisions } from '../../upgrade/revisions.js';
-import { lockRecordedPorts } from './released-clusters.js';
+import { courier, lockRecordedPorts, mailbox } from './released-clusters.js';
 import {
   LONG,
   order,
@@ -40,6 +40,9 @@ import {
 import { RECORDED, unpackReleased } from './released-data.js';
 import type family from './released-family.js';
 import { FAMILY_MODULE, KEYS } from './released-family.js';
+import type ledger from './released-ledger.js';
+import { LEDGER_MODULE } from './released-ledger.js';
+import { checkLedger } from './released-ledger-contents.js';
 import type migrated from './released-migrated.js';
 import { FINISHED_KEY, MIGRATED_MODULE } from './released-migrated.js';
 import type recorded from './released-system.js';
@@ -359,6 +362,47 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
     t.same([...(await parallel.getSnapshot()).tags], ['unpacked', 'paid']);
     await parallel.send({ type: 'pack' });
     t.same((await parallel.getSnapshot()).value, { payment: 'paid', packing: 'packed' });
+  });
+}
+
+for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 7)) {
+  const pathOf = (name: string): string => join(root, release, name);
+
+  scaledTest(`${release}: a system keeps its messages, dead letters and keys`, async (t) => {
+    for (const name of ['ledger-data', 'ledger-backup']) {
+      await using system = await startSystem<typeof ledger>({
+        module: LEDGER_MODULE,
+        dataDir: pathOf(name),
+      });
+      await checkLedger(t, system, pathOf('ledger'));
+    }
+  });
+
+  scaledTest(`${release}: messages still wait for their missing instance`, async (t) => {
+    await restore({ from: pathOf('waiting.backup'), dataDir: pathOf('waiting-restored') });
+    for (const name of ['waiting-data', 'waiting-restored']) {
+      await using durable = await startDurable({
+        machines: { courier, mailbox },
+        dataDir: pathOf(name),
+      });
+      for (const place of PLACES) {
+        const ref = await durable.create('mailbox', place);
+        const { context } = await ref.waitFor((it) => it.context.received.includes('timed'));
+        t.same(context.received, ['immediate', 'delayed', 'timed']);
+      }
+    }
+  });
+
+  scaledTest(`${release}: a replay repeats the random values and times of apply`, async (t) => {
+    const options = { stateMachine: pathOf('raffle.mjs'), dataDir: pathOf('raffle-data') };
+    await using raffle = await startReplicated(options);
+    t.same(await raffle.read(undefined), JSON.parse(readFileSync(pathOf('raffle.json'), 'utf8')));
+  });
+
+  scaledTest(`${release}: a deleted key does not repeat its versions`, async (t) => {
+    unpackReleased(t.testdir(), `released-${release}`);
+    await using store = await startStore({ dataDir: join(t.testdirName, 'entries-data') });
+    for (const place of PLACES) t.ok((await store.clerk().put(`{${place}}deleted`, 'new')) > 1);
   });
 }
 
