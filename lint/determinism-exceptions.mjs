@@ -94,6 +94,11 @@ export const EXCEPTIONS = [
     files: ['src/services/durable/xstate/origins.ts', 'src/tools/replicated-sim/fake-globals.ts'],
   },
   {
+    reason: "It detects the calls of random functions in a user's code, and calls none itself.",
+    names: ['globalThis', 'node:crypto', 'syncBuiltinESMExports'],
+    files: ['src/services/durable/xstate/random-calls.ts'],
+  },
+  {
     reason: "This file replaces the clocks and the random numbers that a user's system sees.",
     names: ['Date', 'Math.random', 'globalThis', 'Promise'],
     files: ['src/tools/system-sim/clock.ts'],

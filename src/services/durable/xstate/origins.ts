@@ -9,6 +9,7 @@ import { isMachine, isRunning, kindOf } from '../../../runtime/xstate/internals.
 import { ADDRESS } from '../record/address.js';
 import { type Convert, isEquivalent, warnOnce } from '../record/values.js';
 import { type Actor, digestOf, type Origin, type Snapshot, type Transition } from './adapter.js';
+import { watchRandomCalls } from './random-calls.js';
 
 /** The parts of an `ActorTree` that this module uses. */
 export interface OriginTree {
@@ -198,7 +199,8 @@ export class Origins {
     for (const random of TRIAL_RANDOMS) {
       const trial = this.#clone(given);
       const timeMs = createsLogic ? machineTimeMs() - CLOCK_SHIFT_MS : undefined;
-      const run = withRandom(random, () => withClock(timeMs, () => this.#run(parent, trial)));
+      const replay = (): Run => withClock(timeMs, () => this.#run(parent, trial));
+      const run: Run = createsLogic ? this.#refusingRandom(replay) : withRandom(random, replay);
       for (const [number, it] of trial.reads) if (!reads.has(number)) reads.set(number, it);
       const found = this.#unnamed(parent, run).map(identityOf);
       const isNew = found.length !== logics.length || found.some((it, at) => it !== logics[at]);
@@ -212,6 +214,17 @@ export class Origins {
       throw new Error('the step depends on the time, on random values or on a side effect');
     }
     return this.#clone({ ...given, reads });
+  }
+
+  /** No outcome shows a random value that only the closure of new logic holds. */
+  #refusingRandom(replay: () => Run): Run {
+    let isRandom = false;
+    const run = watchRandomCalls(() => {
+      // A child without a snapshot is computing its own first state, which the record stores.
+      isRandom ||= this.#replay?.created.every((it) => it._snapshot !== undefined) === true;
+    }, replay);
+    if (isRandom) throw new Error('the step creates logic, and uses random values');
+    return run;
   }
 
   #outcomeOf(parent: Actor, run: Run): unknown {

@@ -1,4 +1,5 @@
 /** The actors, timers and history of an instance that is restored before every step. */
+import { randomBytes, randomFillSync, randomInt, randomUUID } from 'node:crypto';
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { catalogOf } from '../../../../src/runtime/xstate/internals.js';
@@ -403,14 +404,14 @@ test('a spawn may loop over the clock or random values, but not choose its logic
   const machine = createMachine({});
   const restore = (logicOf: () => unknown) => () =>
     restored(started(definitionOf({ entry: spawning('a', logicOf) })));
-  for (const read of [() => Math.random(), () => Date.now()]) {
-    const waiting = () => {
-      const first = read();
-      for (let left = 2_000; read() === first && first !== 0.5; left--) if (left === 0) fail();
-      return createMachine({});
-    };
-    t.doesNotThrow(restore(waiting));
-  }
+  const waiting = (read: () => number, logicOf: () => unknown) => () => {
+    const first = read();
+    for (let left = 2_000; read() === first && first !== 0.5; left--) if (left === 0) fail();
+    return logicOf();
+  };
+  const [random, now] = [() => Math.random(), () => Date.now()];
+  t.doesNotThrow(restore(waiting(random, () => machine)));
+  t.doesNotThrow(restore(waiting(now, () => createMachine({}))));
   t.throws(
     restore(() => (Math.random() > 0.9 ? machine.provide({}) : machine)),
     /cannot repeat/,
@@ -419,6 +420,31 @@ test('a spawn may loop over the clock or random values, but not choose its logic
     restore(() => (Math.random() < 0.1 ? machine.provide({}) : machine)),
     /cannot repeat/,
   );
+});
+
+test('new logic is refused if its closure may hold a random value', async (t) => {
+  const functions = () => [Math.random, randomUUID, crypto.randomUUID, Object.keys(crypto)];
+  const before = functions();
+  const shared = constant(1);
+  const restore = (entry: unknown) => restored(started(definitionOf({ entry })));
+  const sources = [
+    () => Math.random(),
+    () => crypto.randomUUID(),
+    () => crypto.getRandomValues(new Uint8Array(4)),
+    () => randomUUID(),
+    () => randomBytes(4),
+    () => randomFillSync(Buffer.alloc(4)),
+    () => randomInt(1000),
+  ];
+  for (const random of sources) {
+    const capturing = spawning('a', () => constant(random()));
+    t.throws(() => restore(capturing), /random values.*as 'input'/, String(random));
+    const passing = assign({ a: ({ spawn }: Untyped) => spawn(shared, { input: random() }) });
+    t.doesNotThrow(() => restore(passing), String(random));
+    const ownState = spawning('a', () => createMachine({ context: () => ({ id: random() }) }));
+    t.doesNotThrow(() => restore(ownState), String(random));
+  }
+  t.strictSame(functions(), before);
 });
 
 test('the names and hashes that records store for inline logic do not change', async (t) => {
