@@ -20,6 +20,8 @@ export interface InvokeListener {
   /** Receives an event of `sendBack`, or one for `onSnapshot`. */
   send(event: AnyEventObject): void;
   settle(outcome: Outcome): void;
+  /** A host that postpones the start of a callback must start it with `bursts.start`. */
+  readonly bursts?: { start(invoke: () => RunningInvoke): RunningInvoke };
 }
 
 export interface RunningInvoke {

@@ -22,6 +22,7 @@ import { hideSender, withSender } from './messaging/peers.js';
 import type { Outbox } from './outbox.js';
 import { invokesPromise } from './promise-options.js';
 import { type IdleStage, STOPPED, type Stage } from './stages.js';
+import { Bursts } from './stepping/bursts.js';
 import { eventOfTimer, restartInputs, settleInvoke } from './stepping/machine-inputs.js';
 import { type Effect, MachineStepper, type Step } from './stepping/stepper.js';
 import type { Outcome } from './storage/records.js';
@@ -415,9 +416,11 @@ export class MachineInstance {
     // The invoke may consume its input, but a restart needs all of it.
     const own = spec.persist ? copyData(invoke) : invoke;
     if (spec.persist) stepper.reviveSelf(own.input);
+    const bursts = new Bursts(() => stepper.isPending(invoke));
     const send = (given: AnyEventObject): void => {
+      const { accepts } = bursts;
       this.#receiveLate(given, stepper, [invoke], (event) => {
-        if (stepper.isPending(invoke)) this.#handleLate(event);
+        if (accepts()) this.#handleLate(event);
         else if (!event.type?.startsWith('xstate.')) this.#reportStopped(invoke, event);
       });
     };
@@ -440,7 +443,8 @@ export class MachineInstance {
       if (timeout && this.#stepper === stepper && stepper.isPending(invoke)) {
         driver.setTimer(this, timeout, (stepper.timers.get(timeout) as Timer).delayMicros);
       }
-      driver.running.set(invoke, host.invoke(this.name, own, { send, settle }));
+      const running = bursts.start(() => host.invoke(this.name, own, { send, settle, bursts }));
+      driver.running.set(invoke, running);
     };
     driver.outbox.whenStored(() => driver.whenAllowed(invoke, start));
   }
@@ -529,7 +533,7 @@ export class MachineInstance {
     if (this.snapshot?.status === 'active') this.#handle(event);
   }
 
-  /** Under `createActor`, the machine would have stopped the callback before it sent the event. */
+  /** Under `createActor`, a stopped callback cannot send either. See also `Bursts`. */
   #reportStopped(invoke: Invoke, { type }: AnyEventObject): void {
     const { host } = this.#driver;
     if (host.isFirstDrop?.(invoke) === false) return;

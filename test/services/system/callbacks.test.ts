@@ -1,6 +1,8 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 import { test } from 'tap';
 import * as xstate from 'xstate';
+import { clusterHost } from '../../../src/services/system/cluster/driver-host.js';
+import { TENURE_CELLS } from '../../../src/services/system/cluster/tenure.js';
 import { startInvoke } from '../../../src/services/system/threads/thread-invokes.js';
 import { TestHost } from './test-host.js';
 
@@ -122,6 +124,70 @@ test('callbacks: an event leaves when its step is stored, and none comes after t
   t.same(log, ['got hello']);
   host.settle();
   t.same(log, ['got hello', 'got bye', 'cleanup']);
+});
+
+/** Its callback sends two events at once, and the first one makes the machine leave the state. */
+function burstMachine(when: string, log: string[], expose = (_burst: () => void) => {}): any {
+  const src = x.fromCallback(({ sendBack, receive }: any) => {
+    const burst = () => {
+      for (const type of ['one', 'two']) sendBack({ type });
+    };
+    if (when === 'start') burst();
+    if (when === 'receive') receive(burst);
+    expose(burst);
+  });
+  const note = ({ event }: any) => log.push(event.type);
+  const on = { go: { actions: x.forwardTo('a') }, leave: 'b', one: { target: 'b', actions: note } };
+  return x.createMachine({
+    initial: 'a',
+    states: { a: { invoke: { id: 'a', src }, on }, b: { on: { '*': { actions: note } } } },
+  });
+}
+
+test('callbacks: after the machine leaves the state, a burst ends as under createActor', async (t) => {
+  const cases = { start: ['one', 'two'], receive: ['one', 'two'], later: ['one'] };
+  for (const [when, expected] of Object.entries(cases)) {
+    for (const kind of ['createActor', 'volatile', 'persistent']) {
+      const log: string[] = [];
+      let burst = () => {};
+      const machine = burstMachine(when, log, (it) => (burst = it));
+      const host = kind === 'createActor' ? undefined : hostOf(machine, kind === 'persistent');
+      const actor = host ? undefined : x.createActor(machine).start();
+      host?.settle();
+      if (when === 'later') burst();
+      if (when === 'receive') host ? host.turn(go) : actor.send(go);
+      host?.settle();
+      t.same(log, expected, `${when}, ${kind}`);
+    }
+  }
+});
+
+test('callbacks: a burst also arrives whole if a failover has postponed the start', async (t) => {
+  const log: string[] = [];
+  const machine = burstMachine('start', log);
+  const timers = new Map<number, () => void>();
+  const link: any = {
+    loop: { elapsedMs: () => 0, after: (ms: number, run: () => void) => timers.set(ms, run) },
+    cells: { [TENURE_CELLS.callbacksFromMs]: 10, [TENURE_CELLS.leaseEndMs]: 20 },
+    promises: new Int32Array(1),
+    onStop() {},
+  };
+  const local: any = {
+    invoke: (_: string, it: any, listener: any) => startInvoke(machine, it, listener, () => {}),
+  };
+  const { invoke } = clusterHost(local, { machine }, link);
+  const host = new TestHost({ machine }, [], { invoke }).settle();
+  t.same(log, []);
+  timers.get(10)?.();
+  host.settle();
+  t.same(log, ['one', 'two']);
+});
+
+test('callbacks: a burst is dropped if a message has overtaken it and left the state', async (t) => {
+  const log: string[] = [];
+  const host = hostOf(burstMachine('start', log), true);
+  host.turn({ type: 'leave' }).settle();
+  t.same([log, host.snapshot.value], [[], 'b']);
 });
 
 test('callbacks: a delayed event reaches only the invoke that it was meant for', async (t) => {

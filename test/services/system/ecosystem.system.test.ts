@@ -40,7 +40,7 @@ export default defineSystem({ actors: specs, families: { plains: specs.plain, st
 test('ecosystem: the lost events of a stopped callback get one warning for each invoke', async (t) => {
   const start = starterOf(t, {
     lines: `
-const src = fromCallback(({ sendBack }) => { for (const type of ['hello', 'line', 'other']) sendBack({ type }); });
+const src = fromCallback(({ sendBack }) => queueMicrotask(() => { for (const type of ['hello', 'line', 'other']) sendBack({ type }); }));
 const machine = createMachine({
   initial: 'greeting',
   states: {

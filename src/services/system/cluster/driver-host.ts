@@ -45,7 +45,8 @@ export function clusterHost<Host extends MachineHost>(
     isOnProbation: () => cells[TENURE_CELLS.isOnProbation] === 1,
     invoke: (name, invoke, listener) => {
       const start = (settle: typeof listener.settle): RunningInvoke => {
-        return host.invoke(name, invoke, { send: listener.send, settle });
+        const begin = () => host.invoke(name, invoke, { send: listener.send, settle });
+        return listener.bursts?.start(begin) ?? begin();
       };
       return invokes.add(start, listener.settle, invokesPromise(spec.machine, invoke.src));
     },
