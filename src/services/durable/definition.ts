@@ -102,6 +102,11 @@ export interface Signal {
   /** The result is the error of this attempt, and the job must run again after the delay. */
   readonly retry?: { readonly attempt: number; readonly delayMs: number };
   readonly create?: Creation | undefined;
+  /**
+   * Shared by the events that a job sends while it starts, or while it receives one event. XState
+   * queues such a _burst_, so all of it arrives even if one event stops the job. It is not stored.
+   */
+  readonly burst?: symbol | undefined;
 }
 
 /** Work that a step asks for. It takes place only if the step is committed. */

@@ -29,6 +29,7 @@ import { loadTree, saveTree, stampIn } from '../xstate/record.js';
 import type { Call } from './calls.js';
 import type { Commit, Expiry, Proposal, Receipt } from './commit.js';
 import type { Draft } from './draft.js';
+import type { DetailedView } from './look-up.js';
 import { loadUnchanged } from './outdated-host.js';
 import type { BatchOptions } from './steps.js';
 import { Subscribers } from './subscribers.js';
@@ -52,7 +53,7 @@ export class LocalState {
   readonly options: InstanceOptions;
   readonly subscribers: Subscribers;
   /** The newest known state. An instance that was never read is assumed not to exist. */
-  view: View;
+  view: DetailedView;
   /** The loaded form of the view's record. A batch takes the tree until its commit succeeds. */
   tree: ActorTree | undefined;
   /** The view has the messages that were sent up to this time. A later timer needs a flush. */
@@ -135,6 +136,7 @@ export class LocalState {
       idempotencyKeys:
         record === '' ? NONE : withKeys(idempotencyKeys, batch.steps.idempotencyKeys),
       inbox: returned ?? (ignoresMessages(commit) ? NONE : inbox.slice(batch.steps.consumed)),
+      burst: batch.steps.burst,
     };
     // At cluster version 6, a creation that fails or is skipped drops its messages.
     const removed = record === '' ? reply.views[0] : undefined;

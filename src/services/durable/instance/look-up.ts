@@ -22,6 +22,12 @@ export interface DetailedView extends View {
   readonly found?: Found;
   /** Messages that waited for the creation may follow the inbox, so the calls must wait too. */
   readonly hasOlderMessages?: true;
+  /**
+   * The last burst of which this host has committed an event; see `Signal.burst`. A later batch
+   * continues that burst. The view of another host's commit lacks this field, so a stopped job's
+   * events never follow such a commit.
+   */
+  readonly burst?: symbol | undefined;
 }
 
 /** The idempotency keys of the calls that a batch may take, including the stored calls. */

@@ -78,11 +78,14 @@ export class Steps {
   hasEvents = false;
   /** The type of the next message, if this host must leave that message to a later deploy. */
   leftMessage: string | undefined;
+  /** The last burst of which the machine has handled an event; see `DetailedView.burst`. */
+  burst: symbol | undefined;
 
   constructor(options: BatchOptions, draft: Draft, lifecycle: Lifecycle) {
     this.options = options;
     this.draft = draft;
     this.lifecycle = lifecycle;
+    this.burst = draft.view.burst;
   }
 
   /** The tree that encodes and decodes calls. It is empty until the instance is created. */
@@ -177,7 +180,8 @@ export class Steps {
   }
 
   /** A signal that cannot be applied now is stored, because no caller can repeat it. */
-  applyOrStore(tree: ActorTree, signal: Signal): ConclaveError | undefined {
+  applyOrStore(tree: ActorTree, given: Signal): ConclaveError | undefined {
+    const signal = this.#continueBurst(tree, given);
     const { isResult, to } = signal;
     const isStored = this.lifecycle.header.pending.some(
       (it) => it.type === 'call' && it.job === to,
@@ -185,6 +189,7 @@ export class Steps {
     if ((isResult && isStored) || !tree.accepts(signal)) return undefined;
     const waits = this.lifecycle.blocker !== undefined || this.lifecycle.hasFailed;
     const failure = waits ? undefined : this.#signal(signal);
+    if (signal.burst !== undefined && !waits && !failure) this.burst = signal.burst;
     const error = failure?.error ?? this.lifecycle.blocker;
     const isKept = waits || (failure !== undefined && (isResult || failure.isBackpressure));
     if (!isKept || this.draft.mode === 'trial') return error;
@@ -202,6 +207,14 @@ export class Steps {
     if (failure !== undefined) this.lifecycle.stepFailed(step, failure);
     else this.lifecycle.amend({ pending: [...pending, step] });
     return undefined;
+  }
+
+  /** The rest of a burst outlives its sender. A signal without `from` needs only its recipient. */
+  #continueBurst(tree: ActorTree, signal: Signal): Signal {
+    const { burst } = signal;
+    if (burst === undefined || burst !== this.burst || tree.accepts(signal)) return signal;
+    const { from: _, ...withoutSender } = signal;
+    return withoutSender;
   }
 
   isDuplicate(request: StepRequest): boolean {

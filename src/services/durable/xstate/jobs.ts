@@ -95,6 +95,8 @@ export class PlaceholderJob implements Job {
   readonly #post: (signal: Omit<Signal, 'incarnation'>) => void;
   /** Returns the system of the instance's latest tree. */
   readonly #system: () => System;
+  /** Set while the job starts or receives an event; see `Signal.burst`. */
+  #burst: symbol | undefined;
 
   constructor(
     placeholder: Actor,
@@ -128,7 +130,7 @@ export class PlaceholderJob implements Job {
 
   sendBack(event: AnyEventObject): void {
     const to = (this.#placeholder._parent as Actor)[ADDRESS].actor;
-    this.#post({ to, from: this.number, event });
+    this.#post({ to, from: this.number, event, burst: this.#burst });
   }
 
   start(checkLease: () => void): RunningJob {
@@ -169,9 +171,9 @@ export class PlaceholderJob implements Job {
         if (isRunning()) this.reject(error);
       },
     });
-    actor.start();
+    this.#asBurst(() => actor.start());
     return {
-      send: (event) => actor._send(event),
+      send: (event) => this.#asBurst(() => actor._send(event)),
       stop: (reason) => {
         isStopped = true;
         if (reason !== undefined && this.isPromise) stopWithReason(actor, reason);
@@ -182,6 +184,15 @@ export class PlaceholderJob implements Job {
 
   get logic(): AnyActorLogic {
     return this.#placeholder.jobLogic as AnyActorLogic;
+  }
+
+  #asBurst(run: () => void): void {
+    this.#burst = Symbol('burst');
+    try {
+      run();
+    } finally {
+      this.#burst = undefined;
+    }
   }
 
   #update(snapshot: Snapshot): void {

@@ -41,7 +41,7 @@ export function callerOfRequest(request: StepRequest): PendingCall['caller'] {
 export function encodeCall(tree: ActorTree, request: StepRequest, bytesMax: number): PendingCall {
   const result = request.type === 'signal' && request.signal.isResult ? request.signal : undefined;
   try {
-    const encoded = encode(tree.flattener()(request));
+    const encoded = encode(tree.flattener()(withoutBurst(request)));
     const job = result && tree.accepts(result) && { job: result.to };
     if (encoded.length <= bytesMax) return { type: 'call', encoded, ...job };
   } catch {
@@ -53,6 +53,12 @@ export function encodeCall(tree: ActorTree, request: StepRequest, bytesMax: numb
     isRepeatable: result !== undefined,
     caller: callerOfRequest(request),
   };
+}
+
+function withoutBurst(request: StepRequest): StepRequest {
+  if (request.type !== 'signal') return request;
+  const { burst: _, ...signal } = request.signal;
+  return { ...request, signal };
 }
 
 /** The call that makes a job fail. */

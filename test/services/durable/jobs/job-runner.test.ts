@@ -19,7 +19,8 @@ import {
 } from '../fixtures.js';
 import { TestCluster } from '../test-cluster.js';
 
-const { assign, createMachine, emit, fromCallback, sendTo, spawnChild, stopChild } = untyped;
+const { assign, createActor, createMachine, emit, fromCallback, sendTo, spawnChild, stopChild } =
+  untyped;
 
 function running({ promise, callback }: Jobs, ...names: string[]) {
   const invoke = names.map((src) => ({
@@ -330,4 +331,91 @@ test('an oversized result fails its job with a RangeError, and causes no warning
   await cluster.advance();
   t.equal((await ref.getSnapshot()).context.event.error.constructor, RangeError);
   t.same([errorCodes(cluster), warnings()], [['LIMIT'], []]);
+});
+
+/** Its callback sends three events at once, and the first one makes the machine leave the state. */
+function bursting(when: string, { onOne = [], onRest = [] }: Record<string, unknown[]> = {}) {
+  let send = (): void => {};
+  const src = fromCallback(({ sendBack, receive }: Untyped) => {
+    send = () => {
+      for (const type of ['one', 'two', 'three']) sendBack({ type });
+    };
+    if (when === 'start') send();
+    if (when === 'receive') receive(send);
+  });
+  const on = {
+    go: { actions: sendTo('job', GO) },
+    stay: { actions: note },
+    leave: { target: 'b', actions: note },
+    one: { target: 'b', actions: [note, ...onOne] },
+  };
+  const rest = { actions: [note, ...onRest] };
+  const states = { a: { invoke: { id: 'job', src }, on }, b: { on: { '*': rest } } };
+  return { machine: createMachine({ initial: 'a', states }), send: () => send() };
+}
+
+test("a callback's burst outlives its state as under createActor, and later events do not", async (t) => {
+  const all = ['one', 'two', 'three'];
+  const plain = [() => {}];
+  const variants = { pure: {}, 'first locks': { onOne: plain }, 'rest locks': { onRest: plain } };
+  for (const [when, expected] of Object.entries({ start: all, receive: all, later: ['one'] })) {
+    for (const [variant, actions] of Object.entries(variants)) {
+      const { machine, send } = bursting(when, actions);
+      const actor = createActor(machine).start();
+      if (when === 'receive') actor.send(GO);
+      if (when === 'later') send();
+      send();
+      t.same(actor.getSnapshot().context.notes, expected, `${when}, createActor`);
+      for (const batchCalls of [1, 256]) {
+        const cluster = new TestCluster();
+        cluster.limits = { 'durable.batchCalls': batchCalls };
+        const process = cluster.start(machine);
+        const ref = await process.create('1');
+        if (when === 'receive') await ref.send(GO);
+        if (when === 'later') send();
+        send();
+        await cluster.advance();
+        const label = `${when}, ${variant}, ${batchCalls} calls in a batch`;
+        t.same([await notesOf(process), errorCodes(cluster)], [expected, []], label);
+      }
+    }
+  }
+});
+
+test('after a conflict, a burst applies once, unless another host has left its state', async (t) => {
+  for (const [type, rest, pauseMs] of [
+    ['stay', ['one', 'two', 'three'], 0],
+    ['leave', [], 0],
+    ['leave', [], 2 * LEASE_MS],
+  ] as const) {
+    const cluster = new TestCluster();
+    const { machine } = bursting('receive');
+    const owner = await deploy(cluster, machine);
+    const other = await deploy(cluster, machine);
+    const ref = await owner.create('1');
+    cluster.onCommit = () => owner.disconnect();
+    await ref.send(GO);
+    cluster.onCommit = () => {};
+    await cluster.advance(pauseMs);
+    await other.get('1').send({ type });
+    owner.reconnect();
+    await cluster.advance();
+    t.same(await notesOf(other), [type, ...rest], `${type} after ${pauseMs} ms`);
+  }
+});
+
+test("the rest of a stopped callback's burst never follows another host's commit", async (t) => {
+  const cluster = new TestCluster();
+  cluster.limits = { 'durable.batchCalls': 1 };
+  const { machine } = bursting('receive');
+  const owner = await deploy(cluster, machine);
+  const other = await deploy(cluster, machine);
+  const ref = await owner.create('1');
+  ref.subscribe(({ value }) => value === 'b' && owner.disconnect());
+  await ref.send(GO);
+  await cluster.advance(2 * LEASE_MS);
+  await other.get('1').send({ type: 'other' });
+  owner.reconnect();
+  await cluster.advance();
+  t.same(await notesOf(other), ['one', 'other']);
 });
