@@ -103,7 +103,7 @@ const ROWS: Readonly<Record<string, readonly Cells[]>> = {
     ...all('RaftOptions', DEFAULT_OPTIONS),
   ],
   'actor system options': [
-    ...beyondStore('ActorSystem.start', 'ActorSystemOptions', ['dataDir', 'onEvent']),
+    ...beyondStore('ActorSystem.start', 'ActorSystemOptions', ['dataDir', 'memory', 'onEvent']),
     heading('system.spawn', '`name`, `module`, `exportName` (default `actor`), `input`, and:'),
     ...all('ThreadOptions'),
   ],

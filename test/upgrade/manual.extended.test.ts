@@ -65,6 +65,12 @@ const EDITS: readonly Edit[] = [
     to: 'startServer({ memory: true, port: 0 }',
   },
   {
+    step: STORAGE,
+    page: 'docs/reference/actor-runtime.md',
+    from: "start({ server: 'bank',",
+    to: "start({ memory: true, server: 'bank',",
+  },
+  {
     step: 'let the promise reject a bad response',
     page: OPERATING,
     from: '{ body: { id: 7 } } : {}',

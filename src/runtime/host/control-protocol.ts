@@ -43,6 +43,8 @@ export interface ThreadBoot {
   readonly processOffset: number;
   /** False: writes are not synced; a power failure may lose them. */
   readonly fsync: boolean;
+  /** An actor without a directory may write to a log in memory. */
+  readonly memory: boolean;
   readonly recording: boolean;
   /** The events that observers want, or undefined if there are no observers. */
   readonly observed: Interest | undefined;

@@ -24,6 +24,7 @@ import type { ActorLog } from '../storage/log/actor-log.js';
 import { LogIdentityRecorder } from '../storage/log/log-identity.js';
 import { CUT_LOG } from '../storage/log/log-repair.js';
 import { MemoryLog } from '../storage/log/memory-log.js';
+import { RefusingLog } from '../storage/log/refusing-log.js';
 import { longTask } from '../support/long-task.js';
 import { sleep } from '../support/timers.js';
 import type { UserModule } from '../support/user-module.js';
@@ -328,7 +329,8 @@ export class Hosted {
 
   #openLog({ isMostlyIdle, segmentSizes, storesNothing, logOwner }: ActorBinding): ActorLog {
     const { name, storageDir, incarnation, isReplica, isVerified, journalError } = this.setup;
-    if (storageDir === undefined || storesNothing) return new MemoryLog();
+    if (storesNothing || this.#parts.boot.memory) return new MemoryLog();
+    if (storageDir === undefined) return new RefusingLog();
     const error = isReplica ? checkPresence(storageDir) : undefined;
     if (error !== undefined) throw error;
     if (isReplica && journalError) throw failureError(journalError);

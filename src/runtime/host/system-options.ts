@@ -23,8 +23,10 @@ export interface ActorSystemOptions {
    * link is used. In total that is 206 MB for 1024 names and 3.3 GB for 4096.
    */
   readonly namesMax?: number;
-  /** The directory for the actors' logs; default: in memory, lost when an actor restarts. */
+  /** The directory for the actors' logs; default: none. */
   readonly dataDir?: string;
+  /** Keeps logs in memory, until their actor restarts; default false. */
+  readonly memory?: boolean;
   /** Whether to fsync writes; default true. If false, a power failure may lose them. */
   readonly fsync?: boolean;
   /** Records every actor's inputs for replay in the simulator; default false. */

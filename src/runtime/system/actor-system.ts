@@ -562,6 +562,7 @@ export class ActorSystem {
         seed: this.#seed,
         processOffset: this.#processOffset,
         fsync: this.#options.fsync ?? true,
+        memory: this.#options.memory ?? false,
         recording: this.#options.recording ?? false,
         observed: this.#observation.interest,
       },

@@ -10,6 +10,7 @@ export const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   network: 0,
   namesMax: 0,
   dataDir: STRING,
+  memory: BOOLEAN,
   fsync: BOOLEAN,
   recording: 0,
   epochMicros: 0,
@@ -79,4 +80,7 @@ export function checkThreadOptions({ limits, supervision }: ThreadOptions): void
 export function assertSpelt(options: ActorSystemOptions): void {
   checkOptions('ActorSystem.start', options, SYSTEM_OPTIONS);
   checkOptions('network', options.network, NETWORK_OPTIONS);
+  if (options.memory && options.dataDir !== undefined) {
+    throw usage('the options memory and dataDir cannot be used together');
+  }
 }

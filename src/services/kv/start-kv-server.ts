@@ -47,7 +47,11 @@ export async function startKvServer(options: KvServerOptions = {}): Promise<KvSe
 
 async function start({ network }: KvServerOptions): Promise<KvServer> {
   // Like the other services, this one prints nothing on the application's standard error.
-  const system = await ActorSystem.start({ ...(network && { network }), onEvent: () => {} });
+  const system = await ActorSystem.start({
+    ...(network && { network }),
+    memory: true,
+    onEvent: () => {},
+  });
   const { sessionTtlMicros } = DEFAULT_RSM_OPTIONS;
   const epochMicros = unixMs() * 1000 - system.now();
   const input: SingleInput = { sessionTtlMicros, epochMicros };

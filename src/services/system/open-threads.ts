@@ -67,6 +67,7 @@ export async function openThreads(parts: ThreadParts): Promise<OpenSystem> {
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   const system = await ActorSystem.start({
     ...systemOptions,
+    memory: systemOptions.dataDir === undefined,
     namesMax,
     eventObserver,
     untraced: LINK_INTERNALS,

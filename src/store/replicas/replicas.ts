@@ -246,7 +246,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     checkReplicasOptions(given);
     let made: Replicas<Layout> | undefined;
     const system = await ActorSystem.start({
-      ...(dataDir !== undefined && { dataDir }),
+      ...(dataDir === undefined ? { memory: true } : { dataDir }),
       ...(network !== undefined && { network }),
       ...given.gateway,
       settings: sharedSettings(raftOptions(given, given.deployment ?? 'group')),

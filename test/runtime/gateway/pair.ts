@@ -11,6 +11,7 @@ export async function serverOf(t: Test, server: string, options: ActorSystemOpti
   const system = await ActorSystem.start({
     server,
     listen: HERE,
+    memory: options.dataDir === undefined,
     onServer: (event) => {
       for (const notify of waiting) notify(event);
     },

@@ -62,6 +62,7 @@ function makeThread(pool: PlayedPool): ActorThread {
     seed: '1',
     processOffset: 0,
     fsync: true,
+    memory: false,
     recording: false,
     observed: undefined,
   };

@@ -31,7 +31,7 @@ function captureErrors(t: Test): string[] {
 }
 
 async function withoutListener(t: Test) {
-  const system = await ActorSystem.start();
+  const system = await ActorSystem.start({ memory: true });
   t.teardown(() => system.close());
   return { system, me: system.endpoint('me'), printed: captureErrors(t) };
 }

@@ -28,6 +28,7 @@ export async function scene(t: Test, options: ActorSystemOptions = {}): Promise<
   const waiting = new Set<(event: SystemEvent) => void>();
   const system = await ActorSystem.start({
     network: { seed: 1 },
+    memory: options.dataDir === undefined,
     ...options,
     onEvent: (event) => {
       events.push(event);

@@ -3,6 +3,7 @@ import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { t as file, test } from 'tap';
+import { encode } from '../../../actors/codec/positional.js';
 import { DataDirectory } from '../../../src/runtime/storage/directory/data-directory.js';
 import { ActorSystem } from '../../../src/runtime/system/actor-system.js';
 import { rejection, scene, UNRULY } from './host-actors.js';
@@ -42,6 +43,16 @@ test('host: restarts and kills wait until the previous incarnation has stopped w
     t.ok(atEnd > 0);
     rmSync(path);
   }
+});
+
+test('host: without dataDir or memory, a write fails instead of being acknowledged', async (t) => {
+  const system = await ActorSystem.start({ onEvent: () => {} });
+  t.teardown(() => system.close());
+  await system.spawn({ name: 'a', module: UNRULY });
+  const write = { to: 'a', kind: 'custom', payload: encode(['write', 1, 100]) } as const;
+  const { cause } = await rejection(system.endpoint('me').request(write));
+  t.match(cause, { code: 'USAGE', message: /dataDir is not set: .* or memory: true/ });
+  await t.rejects(ActorSystem.start({ dataDir: t.testdir(), memory: true }), { code: 'USAGE' });
 });
 
 test("host: an actor's data survives into a new system, and its directory is locked while in use", async (t) => {

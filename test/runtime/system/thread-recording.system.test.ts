@@ -9,7 +9,7 @@ const SERVER_INPUT = { answersEarly: false, addsTwice: false, forgets: false };
 const GOAL = 8;
 
 test("recording: a run on worker threads replays in the simulator's host", async (t) => {
-  const system = await ActorSystem.start({ recording: true, network: { seed: 1 } });
+  const system = await ActorSystem.start({ memory: true, recording: true, network: { seed: 1 } });
   t.teardown(() => system.close());
   await system.spawn({
     name: 'server',

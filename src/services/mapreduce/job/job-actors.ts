@@ -50,6 +50,7 @@ export class JobActors implements JobControl {
     const system = await ActorSystem.start({
       ...(network !== undefined && { network }),
       ...(epochMicros !== undefined && { epochMicros }),
+      memory: true,
       onEvent: (event) => actors?.handleSystemEvent(event),
     });
     actors = new JobActors(system, environment, options.onEvent ?? (() => {}));
