@@ -104,6 +104,11 @@ export const EXCEPTIONS = [
     files: ['src/tools/system-sim/clock.ts'],
   },
   {
+    reason: "This file replaces the `Temporal.Now` that a user's code sees.",
+    names: ['Temporal', 'globalThis'],
+    files: ['src/runtime/support/temporal-now.ts'],
+  },
+  {
     reason: 'These files give each simulated replica a fixed time zone.',
     names: ['Date', 'Intl'],
     files: ['src/tools/replicated-sim/fake-globals.ts', 'src/tools/replicated-sim/time-zone.ts'],

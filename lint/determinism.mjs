@@ -35,6 +35,7 @@ const BROWSER = 'This code also runs in a browser.';
 /** The forbidden globals, each with advice. */
 const GLOBALS = {
   Date: TIME,
+  Temporal: TIME,
   performance: TIME,
   setTimeout: LATER,
   setInterval: LATER,

@@ -34,6 +34,8 @@ export function redirectBuiltIns(): void {
   });
   Object.assign(crypto, {
     randomUUID: () => webcrypto.randomUUID(),
+    // biome-ignore lint/plugin: the time must follow the global, which a simulation replaces.
+    randomUUIDv7: () => uuidV7(Date.now(), webcrypto.randomUUID()),
     randomBytes(size: number, callback?: () => void): unknown {
       return callback ? randomBytes(size, callback) : filled(randomBytes(size));
     },
@@ -53,6 +55,12 @@ export function redirectBuiltIns(): void {
     },
   });
   syncBuiltinESMExports();
+}
+
+/** Returns a UUID of version 7, with the random digits and the variant of one of version 4. */
+export function uuidV7(unixMs: number, uuidV4: string): string {
+  const time = unixMs.toString(16).padStart(12, '0');
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${uuidV4.slice(15)}`;
 }
 
 function filled(bytes: Buffer<ArrayBuffer>): Buffer {

@@ -6,6 +6,8 @@
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import { performance } from 'node:perf_hooks';
+import { uuidV7 } from '../../runtime/support/node-globals.js';
+import { temporalNowAt } from '../../runtime/support/temporal-now.js';
 import { currentValues, type EntryValues } from './entry-values.js';
 
 type Callable = (...given: never[]) => unknown;
@@ -35,9 +37,11 @@ export function wrapGlobals(): () => void {
 function patchAll(): Patches {
   const patches = new Patches();
   wrapClocks(patches);
+  wrapTemporal(patches);
   wrapFormats(patches);
   patches.wrap(Math, 'random', (values) => values.random());
   wrapCrypto(patches);
+  refuseKeyGeneration(patches);
   syncBuiltinESMExports();
   return patches;
 }
@@ -56,6 +60,8 @@ class Patches {
 
   /** A proxy keeps the function's name and properties, such as `hrtime.bigint`. */
   wrap(owner: object, name: string, derive: Derive): void {
+    // Node.js 26.0 has no `randomUUIDv7`.
+    if (!(name in owner)) return;
     const value = new Proxy(Reflect.get(owner, name) as Callable, {
       apply: (real, self, given) => {
         const values = currentValues();
@@ -102,6 +108,15 @@ function wrapClocks(patches: Patches): void {
   });
 }
 
+function wrapTemporal(patches: Patches): void {
+  const entryNow = temporalNowAt(() => (currentValues() as EntryValues).unixMs());
+  for (const [name, method] of Object.entries(entryNow)) {
+    patches.wrap(globalThis.Temporal?.Now ?? {}, name, (_, given) => {
+      return Reflect.apply(method, entryNow, given);
+    });
+  }
+}
+
 /** Without a date, these methods format the present time. */
 function wrapFormats(patches: Patches): void {
   const { prototype } = Intl.DateTimeFormat;
@@ -132,6 +147,7 @@ function wrapCrypto(patches: Patches): void {
     });
   };
   for (const owner of [crypto, crypto.webcrypto]) wrap(owner, 'randomUUID', uuidOf);
+  wrap(crypto, 'randomUUIDv7', (values) => uuidV7(values.unixMs(), uuidOf(values)));
   // The `getRandomValues` of `node:crypto` calls this one.
   wrap(crypto.webcrypto, 'getRandomValues', (values, array) => filled(values, array));
   wrap(crypto, 'randomBytes', (values, buffer) => filled(values, buffer));
@@ -142,6 +158,24 @@ function wrapCrypto(patches: Patches): void {
     const [first, second] = given as [number, number?];
     return second === undefined ? below(values, first) : first + below(values, second - first);
   });
+}
+
+/** OpenSSL generates keys from its own random source, so each replica would get another key. */
+function refuseKeyGeneration(patches: Patches): void {
+  const refuse = (owner: object, name: string): void => {
+    patches.wrap(owner, name, (values, _, real) => {
+      // An entry without a seed may be an acknowledged one of an earlier release.
+      if (values.seed === undefined) return real();
+      throw new Error(
+        `${name}() would give each replica another key; generate the key before submit(), and ` +
+          'pass it in the operation',
+      );
+    });
+  };
+  for (const name of ['generateKeySync', 'generateKeyPairSync', 'generatePrimeSync']) {
+    refuse(crypto, name);
+  }
+  refuse(crypto.ECDH.prototype, 'generateKeys');
 }
 
 type Replace = (values: EntryValues, result: unknown, given: unknown[]) => unknown;

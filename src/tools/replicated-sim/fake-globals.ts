@@ -1,4 +1,5 @@
-/** Replaces the clock, the time zone and `Math.random` while a user's code runs in a simulation. */
+/** Replaces the clocks, the time zone and `Math.random` while a simulation runs a user's code. */
+import { replaceTemporalNow, temporalNowAt } from '../../runtime/support/temporal-now.js';
 import type { TimeZone } from './time-zone.js';
 
 /**
@@ -21,15 +22,18 @@ export function fakeGlobals(
       return Reflect.construct(real, zone ? [zone.resolve(given)] : given, target);
     },
   });
+  const fakeNow = temporalNowAt(unixMs, zone?.name);
   return (run) => {
     const real = { Date, random: Math.random };
     globalThis.Date = fakeDate;
     Math.random = random;
+    const restoreNow = replaceTemporalNow(fakeNow);
     try {
       return zone ? inZone(zone, run) : run();
     } finally {
       globalThis.Date = real.Date;
       Math.random = real.random;
+      restoreNow();
     }
   };
 }

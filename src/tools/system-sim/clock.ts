@@ -1,5 +1,6 @@
 /** The clocks and the random numbers that a user's system sees in a simulation. */
 import { type Prng, stream } from '../../runtime/random/prng.js';
+import { replaceTemporalNow, temporalNowAt } from '../../runtime/support/temporal-now.js';
 import { fakeGlobals } from '../replicated-sim/fake-globals.js';
 import { ID_OWNERS, idStream, type RandomIds, randomIds } from './random-ids.js';
 
@@ -12,7 +13,7 @@ export const EPOCH_MS = 1_900_000_000_000;
  */
 const STACK_FRAMES = 10;
 
-/** Calls `run` with the simulated `Date`, `performance.now`, `Math.random` and `crypto`. */
+/** Calls `run` with the simulated clocks, `Math.random` and `crypto`. */
 export type WithGlobals = <T>(run: () => T) => T;
 
 /** The values behind the simulated globals. */
@@ -85,6 +86,7 @@ export async function loadSimulated<T>(
   const random = (): number => (isReadAtLoad('random') ? prng.uint32() / 2 ** 32 : Math.random());
   const real = { Date, random: Math.random, now: monotonic.now };
   globalThis.Date = fakeGlobals(unixMs, random)(() => Date);
+  const restoreNow = replaceTemporalNow(temporalNowAt(unixMs));
   Math.random = random;
   monotonic.now = () => (isReadAtLoad('time') ? 0 : monotonic.now());
   const realIds = replaceIds({
@@ -96,6 +98,7 @@ export async function loadSimulated<T>(
   } finally {
     isLoading = false;
     globalThis.Date = real.Date;
+    restoreNow();
     Math.random = real.random;
     monotonic.now = real.now;
     replaceIds(realIds);

@@ -1,9 +1,11 @@
 import crypto, {
+  generateKeyPairSync,
   getRandomValues,
   randomBytes,
   randomFillSync,
   randomInt,
   randomUUID,
+  randomUUIDv7,
 } from 'node:crypto';
 import { type Test, test } from 'tap';
 import { encodeStructured } from '../../../src/runtime/structured/structured.js';
@@ -35,6 +37,7 @@ const RANDOM: Readonly<Record<string, () => unknown>> = {
   'the global randomUUID': () => globalThis.crypto.randomUUID(),
   'the global getRandomValues': () => globalThis.crypto.getRandomValues(new Uint32Array(40)),
   randomUUID: () => randomUUID(),
+  randomUUIDv7: () => randomUUIDv7(),
   getRandomValues: () => getRandomValues(new Uint8Array(8)),
   randomBytes: () => randomBytes(100).subarray(90),
   'randomBytes of the default export': () => crypto.randomBytes(8),
@@ -89,6 +92,10 @@ test('apply: the functions of crypto keep their contracts', (t) => {
   t.same(partly, [false, true, true, false]);
   const dice = applied(() => new Set(Array.from({ length: 100 }, () => randomInt(-1, 2))));
   t.same(dice, new Set([-1, 0, 1]));
+  t.equal(
+    applied(() => randomUUIDv7()),
+    '00e8d4a5-2388-7d1e-a075-f7fb336f1b97',
+  );
   t.throws(() => applied(() => randomInt(0)), { code: 'APP', message: /out of range/ });
   t.end();
 });
@@ -120,6 +127,43 @@ test("apply: every clock shows the entry's time, and the real time afterwards", 
   unwrap();
   t.ok(real.Date === Date && real.now === Date.now && real.randomUUID === randomUUID);
   t.equal(new Date().constructor, Date);
+  t.end();
+});
+
+test("apply: Temporal.Now shows the entry's time, and the real time afterwards", (t) => {
+  wrapIn(t);
+  const { Now } = Temporal;
+  const { instant } = Now;
+  const readings = () => [
+    instant(),
+    Now.zonedDateTimeISO().toInstant(),
+    Now.plainDateTimeISO('UTC'),
+    Now.plainDateISO('America/Los_Angeles'),
+    Now.plainTimeISO('Asia/Tokyo'),
+    Now.timeZoneId(),
+  ];
+  const time = '2001-09-09T01:46:45';
+  t.same(
+    applied(() => readings().map(String)),
+    [`${time}Z`, `${time}Z`, time, '2001-09-08', '10:46:45', Now.timeZoneId()],
+  );
+  t.ok(Math.abs(instant().epochMilliseconds - Date.now()) < 60_000);
+  t.end();
+});
+
+test('apply: key generation is refused, except in an entry of an earlier release', (t) => {
+  wrapIn(t);
+  const generators = [
+    () => generateKeyPairSync('ed25519'),
+    () => crypto.generateKeySync('aes', { length: 128 }),
+    () => crypto.generatePrimeSync(16),
+    () => crypto.createECDH('prime256v1').generateKeys(),
+  ];
+  for (const generate of generators) {
+    const apply = () => Boolean(generate());
+    t.throws(() => applied(apply), { code: 'APP', message: /pass it in the operation/ });
+    t.same([applied(apply, OPERATION), apply()], [true, true]);
+  }
   t.end();
 });
 

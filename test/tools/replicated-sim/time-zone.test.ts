@@ -17,6 +17,7 @@ function observe(): Record<string, unknown> {
   const seen: Record<string, unknown> = {
     fields: [new Date(2030, 0), new Date(99, 14, 40, 2, 30), new Date(2030, NaN)].map(Number),
     copy: new (new Date(0).constructor as DateConstructor)(2030, 0, 1).getHours(),
+    temporal: [Temporal.Now.timeZoneId(), Temporal.Now.zonedDateTimeISO().timeZoneId],
     never: [8.64e15, -8.64e15].map((it) => new Date(it).getFullYear()),
     zone: Intl.DateTimeFormat().resolvedOptions().timeZone,
     local: new Intl.DateTimeFormat('en', { timeStyle: 'full' }).format(1e12),

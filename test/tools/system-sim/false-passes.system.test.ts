@@ -188,6 +188,15 @@ test('clock: a module loads at the start of the simulated time, and then follows
   t.match(search({ actors, eventually }).failures, [/: 5000 5000,/]);
 });
 
+test('clock: a Temporal.Now that a module keeps follows the simulated time', async (t) => {
+  const load = async () => ({ at: Temporal.Now.instant(), Now: Temporal.Now });
+  const { at, Now } = await loadSimulated(load);
+  t.equal(at.epochMilliseconds, EPOCH_MS);
+  const actors = { a: { machine: x.createMachine({ after: { 5000: {} } }) } };
+  const eventually = () => `${Now.instant().since(at)}`;
+  t.match(search({ actors, eventually }).failures, [/: PT5S,/]);
+});
+
 test('summary: it names unknown names, untaken events, and results that always pass', async (t) => {
   const machine = x.createMachine({
     entry: [

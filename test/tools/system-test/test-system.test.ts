@@ -1,5 +1,5 @@
 /** The behavior that only `testSystem` has: virtual time, stubs, and failures that end a test. */
-import { randomBytes, randomUUID } from 'node:crypto';
+import { randomBytes, randomUUID, randomUUIDv7 } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -207,7 +207,9 @@ test('testSystem: node:crypto is seeded, and a stub replaces a plain action', as
     const mailed: string[] = [];
     const machine = setup({ actions: { mail: () => t.fail('the real action ran') } }).createMachine(
       {
-        context: () => ({ id: `${randomUUID()} ${randomBytes(4).toString('hex')}` }),
+        context: () => ({
+          id: `${randomUUID()} ${randomUUIDv7()} ${randomBytes(4).toString('hex')}`,
+        }),
         on: { pay: { actions: 'mail' } },
       },
     );
@@ -332,6 +334,15 @@ test('testSystem: an endless exchange of messages is an error', async (t) => {
   const system = testSystem(defineSystem({ actors: { a: to('b'), b: to('a') } }));
   const message = /no time passes.*\nThe last 20 of \d+ steps:\n(.*\n){19}.*$/;
   await t.rejects(system.actors.a.send({ type: 'ping' }), { code: 'LIMIT', message });
+});
+
+test('testSystem: Temporal.Now shows the virtual time', async (t) => {
+  const { Now } = Temporal;
+  const actions = assign({ at: () => Temporal.Now.instant().epochMilliseconds });
+  const { advance, read } = single(createMachine({ context: {}, after: { 5: { actions } } }));
+  await advance(5);
+  t.equal((await read()).at, 1_900_000_000_005);
+  t.equal(Temporal.Now, Now);
 });
 
 test('testSystem: systems repeat exactly, and change nothing outside', async (t) => {

@@ -37,6 +37,7 @@ const REFUSED: Readonly<Record<string, string>> = {
   requestAnimationFrame: TIMER,
   queueMicrotask: TIMER,
   Date: CLOCK,
+  Temporal: CLOCK,
   performance: CLOCK,
   Promise: NO_PROMISES,
   crypto: 'which differs in each run. Use host.random()',

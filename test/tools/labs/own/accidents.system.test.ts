@@ -45,6 +45,7 @@ const ACCIDENTS: Readonly<Record<string, string>> = {
   'globalThis.setInterval(() => {}, 5);': 'used setInterval',
   'try { Date.now(); } catch {}': 'used Date.now, which reads the real clock',
   'new Date();': 'used Date,',
+  'Temporal.Now.instant();': 'used Temporal.Now.instant',
   'performance.now();': 'used performance.now',
   'Promise.resolve().then(() => {});': 'used Promise.resolve',
   'host.send(1, message);': 'called host.send(1, {type: Ping})',
