@@ -5,6 +5,7 @@
  */
 import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { messageOf } from '../../../runtime/support/errors.js';
+import { replaceTemporalNow, temporalNowAt } from '../../../runtime/support/temporal-now.js';
 import { isMachine, isRunning, kindOf } from '../../../runtime/xstate/internals.js';
 import { ADDRESS } from '../record/address.js';
 import { type Convert, isEquivalent, warnOnce } from '../record/values.js';
@@ -302,7 +303,7 @@ function withRandom<T>(first: number, run: () => T): T {
   }
 }
 
-/** Runs a function while `Date` shows the given time, if there is one. */
+/** Runs a function while `Date` and `Temporal.Now` show the given time, if there is one. */
 function withClock<T>(timeMs: number | undefined, run: () => T): T {
   if (timeMs === undefined) return run();
   const RealDate = Date;
@@ -312,10 +313,12 @@ function withClock<T>(timeMs: number | undefined, run: () => T): T {
     get: (target, key) => (key === 'now' ? now : Reflect.get(target, key)),
     construct: (target, given) => Reflect.construct(target, given.length > 0 ? given : [now()]),
   });
+  const restoreNow = replaceTemporalNow(temporalNowAt(now));
   try {
     return run();
   } finally {
     globalThis.Date = RealDate;
+    restoreNow();
   }
 }
 

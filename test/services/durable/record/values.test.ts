@@ -326,6 +326,7 @@ test('a spawn that depends on the clock or on random values is refused', async (
     (spawn) => spawn(Math.random() < 0.5 ? a : b),
     (spawn) => [spawn(a), calls++ === 0 && spawn(b)],
     (spawn) => spawn(createMachine({}), { input: new Date().getFullYear() }),
+    (spawn) => spawn(createMachine({}), { input: Temporal.Now.plainDateISO().year }),
     (spawn) => spawn(createMachine({}), { id: `${Math.random()}` }),
   ];
   for (const spawner of spawners) {
