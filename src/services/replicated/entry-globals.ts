@@ -175,7 +175,9 @@ function refuseKeyGeneration(patches: Patches): void {
   for (const name of ['generateKeySync', 'generateKeyPairSync', 'generatePrimeSync']) {
     refuse(crypto, name);
   }
-  refuse(crypto.ECDH.prototype, 'generateKeys');
+  for (const { prototype } of [crypto.ECDH, crypto.DiffieHellman, crypto.DiffieHellmanGroup]) {
+    refuse(prototype, 'generateKeys');
+  }
 }
 
 type Replace = (values: EntryValues, result: unknown, given: unknown[]) => unknown;

@@ -158,6 +158,8 @@ test('apply: key generation is refused, except in an entry of an earlier release
     () => crypto.generateKeySync('aes', { length: 128 }),
     () => crypto.generatePrimeSync(16),
     () => crypto.createECDH('prime256v1').generateKeys(),
+    () => crypto.getDiffieHellman('modp14').generateKeys(),
+    () => crypto.createDiffieHellman(crypto.getDiffieHellman('modp14').getPrime()).generateKeys(),
   ];
   for (const generate of generators) {
     const apply = () => Boolean(generate());

@@ -1,5 +1,7 @@
 /** The actors, timers and history of an instance that is restored before every step. */
-import { randomBytes, randomFillSync, randomInt, randomUUID } from 'node:crypto';
+import { randomBytes, randomFillSync, randomInt, randomUUID, randomUUIDv7 } from 'node:crypto';
+import { mock } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { catalogOf } from '../../../../src/runtime/xstate/internals.js';
@@ -432,6 +434,7 @@ test('new logic is refused if its closure may hold a random value', async (t) =>
     () => crypto.randomUUID(),
     () => crypto.getRandomValues(new Uint8Array(4)),
     () => randomUUID(),
+    () => randomUUIDv7(),
     () => randomBytes(4),
     () => randomFillSync(Buffer.alloc(4)),
     () => randomInt(1000),
@@ -445,6 +448,17 @@ test('new logic is refused if its closure may hold a random value', async (t) =>
     t.doesNotThrow(() => restore(ownState), String(random));
   }
   t.strictSame(functions(), before);
+});
+
+test('new logic under fake timers leaves the named imports of the timers real', async (t) => {
+  const real = sleep;
+  mock.timers.enable({ apis: ['setTimeout'] });
+  try {
+    restored(started(definitionOf({ entry: spawning('a', () => constant(1)) })));
+  } finally {
+    mock.timers.reset();
+  }
+  t.equal(sleep, real);
 });
 
 test('the names and hashes that records store for inline logic do not change', async (t) => {
