@@ -353,3 +353,31 @@ test('keys: an invoke that migrate restarts in its backoff waits, and runs once'
   host.now = 1_000_000;
   t.same([before, host.turn().settle().invokes.length], [0, 1]);
 });
+
+test('migrate: a refusal names the pending invoke that a new one may replace', async (t) => {
+  const record = recordOf(specOf(only({ invoke: { id: 'p', src: 'pay' } })));
+  const spec = specOf(only({ invoke: { id: 'q', src: 'pay' } }), accept);
+  t.match(load(spec, record).remedy, /\{ 'q': inputs\['p'\] \?\? null \}.*idempotency key/);
+});
+
+test('migrate may not erase a field that has an initial value', async (t) => {
+  const contextAfter = (stored: object, initial: object, convert: (context: Any) => object) => {
+    const migrate = ({ value, context }: Any) => ({ value, context: convert(context) });
+    const record = recordOf(specOf(only({}, { context: stored })));
+    const loaded = load(specOf(only({}, { version: '2', context: initial }), { migrate }), record);
+    return loaded.problem ?? loaded.state.snapshot.context;
+  };
+  const renamed = ({ balance, ...rest }: Any) => ({ ...rest, cents: balance });
+  const scaled = ({ balance, ...rest }: Any) => ({ ...rest, cents: 100 * balance });
+  const inPlace = (context: Any) => Object.assign(context, { cents: context.balance });
+  for (const convert of [renamed, scaled, inPlace]) {
+    for (const stored of [{ cents: 5 }, { balanse: 5 }]) {
+      t.match(contextAfter(stored, { cents: 0 }, convert), /undefined or NaN for 'cents'/);
+    }
+  }
+  t.strictSame(contextAfter({ balance: 5 }, { cents: 0 }, renamed), { cents: 5 });
+  const blank = { cents: undefined };
+  t.strictSame(contextAfter({ balance: undefined }, { cents: 0 }, renamed), blank, 'a rename');
+  t.strictSame(contextAfter(blank, { cents: 0 }, renamed), blank, 'it was stored so');
+  t.strictSame(contextAfter({ cents: 5 }, blank, renamed), blank, 'it starts so');
+});

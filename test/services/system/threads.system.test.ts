@@ -154,7 +154,10 @@ test('startSystem: it refuses what it cannot run, and keeps the stored state', a
     return start(t, { module: file, dataDir });
   };
   await (await startWith('old', 1)).close();
-  await t.rejects(startWith('renamed', 2), /'stored'.*the state 'old' was removed.*It is kept/);
+  await t.rejects(
+    startWith('renamed', 2),
+    /'stored'.*the state 'old' was removed.*stored state is unchanged/,
+  );
   t.match((await (await startWith('old', 3)).actors.stored.getSnapshot()).context, { n: 1 });
   await t.rejects(
     startSystem({ module }),
@@ -182,6 +185,6 @@ test('startSystem: no actor runs if the stored state of another is refused', asy
     return start(t, { module: file, dataDir });
   };
   await (await startWith('old')).close();
-  await t.rejects(startWith('new'), /'edited'.*It is kept/);
+  await t.rejects(startWith('new'), /'edited'.*stored state is unchanged/);
   t.equal(readFileSync(marker, 'utf8'), 'old');
 });

@@ -216,11 +216,21 @@ function withInvokes(
       invokes.push({ ...takeReplaced(replaced, restarted), ...restarted });
     } else if (!ended.includes(id)) {
       const problem = `migrate does not say whether the new invoke '${id}' should start`;
-      const start = `inputs: { '${id}': INPUT } to start it (null for no input)`;
-      return { problem, remedy: `Make it return ${start}, or ended: ['${id}']` };
+      return { problem, remedy: startRemedyOf(id, String(declared.src), replaced) };
     }
   }
   return { snapshot, invokes };
+}
+
+/** After a rename, `ended` looks safe, but would leave the actor waiting for the pending invoke. */
+function startRemedyOf(id: string, src: string, replaced: readonly Invoke[]): string {
+  const old = replaced.find((it) => it.src === src && it.outcome === undefined)?.id;
+  const start =
+    old === undefined
+      ? `inputs: { '${id}': INPUT } to start it (null for no input)`
+      : `inputs: { '${id}': inputs['${old}'] ?? null } if it replaces the pending invoke ` +
+        `'${old}', whose idempotency key it then keeps`;
+  return `Make it return ${start}, or ended: ['${id}'] if it must never run`;
 }
 
 /**

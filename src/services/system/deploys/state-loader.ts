@@ -31,6 +31,7 @@ import {
 } from '../storage/records.js';
 import { FieldEdit, quoted } from './added-fields.js';
 import { type ChangedIds, changedIdsOf, withPresentIds } from './changed-ids.js';
+import { misfitOfErasure, storedFieldsOf } from './erased-fields.js';
 import {
   type Migrated,
   type Misfit,
@@ -41,6 +42,7 @@ import {
 import { ambiguousStateOf, editedTimers, isOfAfter } from './timer-edits.js';
 
 const NO_WORK = new DeclaredWork('');
+const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
 const SYSTEM = { get: peer };
 
 export interface LoadOptions {
@@ -165,9 +167,12 @@ export class StateLoader {
     const present = withSeparateData(withPresentIds(old, this.#workOf(old), ids));
     const record = { ...present, history: this.#historyOf(present) };
     const id = memberOf(stored.name)?.key ?? stored.name;
+    const fields = storedFieldsOf(record.context);
     const result = migrated({ machine, migrate, record, work: this.#workOf(record), id, problem });
     if ('problem' in result) return result;
     const { context } = result.snapshot;
+    const erasure = stored.edit && misfitOfErasure(fields, context, stored.edit);
+    if (erasure !== undefined) return erasure;
     // Filling in a renamed field would hide its stored value. A `migrate` may leave both fields as
     // they are only if it must have been written for this very edit.
     const isDeployed = record.isBinding && record.version === machine.version;
@@ -267,7 +272,7 @@ export class StateLoader {
 /** `subject` names the actor or the members. */
 export function incompatibleError(subject: string, misfit: Misfit): ConclaveError {
   const { problem, remedy, cause } = misfit;
-  const message = `${subject}: ${problem}. It is kept. ${remedy}`;
+  const message = `${subject}: ${problem}. The stored state is unchanged. ${remedy}`;
   return new ConclaveError('INCOMPATIBLE', message, cause === undefined ? {} : { cause });
 }
 
@@ -275,7 +280,9 @@ function misfitOfFields({ edit }: Stored, context: unknown): Misfit | undefined 
   const { from, to } = edit?.renameIn(context) ?? {};
   if (from === undefined || to === undefined) return undefined;
   const problem = `the initial context has lost ${quoted(from)} and gained ${quoted(to)}`;
-  const [old, renamed] = [from, to].map(([field]) => JSON.stringify(field));
+  const [old, renamed] = [from, to].map(([field = '']) => {
+    return IDENTIFIER.test(field) ? field : JSON.stringify(field);
+  });
   // A later deploy may call this `migrate` again, with a context that it has already converted.
   const given = `value, context: { ${renamed}: kept, ${old}: stored = kept, ...rest }`;
   const result = `value, context: { ...rest, ${renamed}: stored }`;

@@ -264,7 +264,10 @@ function stateText({ value }: ActorRecord): string {
 
 function unloadable(code: 'DATA_VERSION' | 'INCOMPATIBLE', reason: string): ConclaveError {
   const remedy = 'Run the code that wrote it, or use another data directory';
-  return new ConclaveError(code, `cannot load the stored state: ${reason}. It is kept. ${remedy}`);
+  return new ConclaveError(
+    code,
+    `cannot load the stored state: ${reason}. The stored state is unchanged. ${remedy}`,
+  );
 }
 
 export function isSameBytes(a: Uint8Array, b: Uint8Array | undefined): boolean {
