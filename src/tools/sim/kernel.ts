@@ -86,6 +86,8 @@ export interface Narrator {
   step(actor: Address, observation: Observation): void;
   /** `from` draws an arrow from that sender. */
   say(actor: Address, text: string, from?: Address): void;
+  /** Reports a change of an actor's state that is no step, such as a migration. */
+  stateReplaced?(actor: Address, state: unknown): void;
   /** Reports a change of a shard's state in a group. One step of a replica can make several. */
   shardMoved?(move: ShardMove): void;
   /** Receives the actors on whose states the coming violation depends. */

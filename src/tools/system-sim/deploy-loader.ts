@@ -4,13 +4,18 @@ import { nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
 import { UNCLAIMED } from '../../services/system/deploys/migration.js';
-import { incompatibleError, StateLoader } from '../../services/system/deploys/state-loader.js';
+import {
+  incompatibleError,
+  type LoadedState,
+  StateLoader,
+} from '../../services/system/deploys/state-loader.js';
 import { loadMembers, type StoredMembers } from '../../services/system/families/stored-members.js';
 import { readRecord } from '../../services/system/storage/records.js';
 import { EPOCH_MS, type WithGlobals } from './clock.js';
 import { isFamily, specsOf } from './families.js';
 import { ID_OWNERS } from './random-ids.js';
 import type { SystemRun } from './system-run.js';
+import { stateText } from './words.js';
 
 export class DeployLoader {
   /** The actors and families whose migration is not on disk yet, so that a restart repeats it. */
@@ -46,7 +51,10 @@ export class DeployLoader {
   actor(name: Address, spec: SystemActor, record: Uint8Array): Uint8Array {
     const loaded = this.#load(name, spec, (loader) => loader.load(name, record));
     this.#noteStates(name, [record]);
-    if (!('problem' in loaded)) return loaded.record ?? record;
+    if (!('problem' in loaded)) {
+      this.#narrate(name, loaded);
+      return loaded.record ?? record;
+    }
     this.#run.violate('deploy', incompatibleError(`cannot load '${name}'`, loaded).message, [name]);
     return record;
   }
@@ -58,9 +66,10 @@ export class DeployLoader {
       Array.from(members.log.records(), ([, record]) => record),
     );
     for (const [name, loaded] of members.states) {
-      if (!('problem' in loaded)) continue;
-      const { message } = incompatibleError(`cannot load '${name}'`, loaded);
-      this.#run.violate('deploy', message, [name]);
+      if ('problem' in loaded) {
+        const { message } = incompatibleError(`cannot load '${name}'`, loaded);
+        this.#run.violate('deploy', message, [name]);
+      } else this.#narrate(name, loaded);
     }
     return members;
   }
@@ -70,6 +79,14 @@ export class DeployLoader {
     const unixMs = (): number => EPOCH_MS + run.sim.now / 1000;
     const loader = new StateLoader(spec, { isDeploy: true, unixMs });
     return run.watched(`migrate of '${name}'`, () => this.#withGlobals(() => load(loader)));
+  }
+
+  /** A member takes no step at a restart, so no other row would show its new state. */
+  #narrate(name: Address, { isUpgraded, state }: LoadedState): void {
+    const { narrator } = this.#run.sim.kernel;
+    if (!isUpgraded || narrator === undefined) return;
+    narrator.say(name, `is converted for the new module: ${stateText(state.snapshot)}`);
+    narrator.stateReplaced?.(name, state.snapshot);
   }
 
   /** After a crash, some records may already be those of the new module. */

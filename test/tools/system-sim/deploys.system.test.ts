@@ -155,6 +155,22 @@ test('sim --from: a named actor migrates once, whatever crashes, and no stored a
   t.match(await search(t, second, wallet('1', 'added')), { failure: { detail: /version '2'/ } });
 });
 
+test("sim --from: the story shows a member's migration, and ends with its result", async (t) => {
+  const wallets = (version: string, more = '') => `
+    const machine = createMachine({ version: '${version}', context: { n: 1 }, on: { poke: {} } });
+    export default defineSystem({
+      families: { wallet: { machine, persist: true, ${more} } },
+      requests: { wallet: { keys: ['ann'], events: ['poke'] } },
+      invariant: (_, { families }) => [...families.wallet.values()].every((it) => it.context.n > 0),
+    });`;
+  const migrate = 'migrate: ({ value, context }) => ({ value, context: { n: -context.n } })';
+  const { stdout } = await deployOf(t, wallets('1'), wallets('2', migrate))();
+  t.match(
+    stdout,
+    /wallet#ann is converted for the new module: .*n -1.*^wallet#ann ends with n -1/ms,
+  );
+});
+
 test('sim --from: it refuses the options and the modules that do not fit', async (t) => {
   const run = deployOf(t, bookingModule(), bookingModule());
   t.match(await run('--exhaustive'), { code: 2, stderr: /--from runs only seeds/ });

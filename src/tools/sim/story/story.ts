@@ -205,6 +205,10 @@ class StoryRecorder implements Recorder, Narrator {
     this.#add(actor, '*', text, WEIGHT.major, from);
   }
 
+  stateReplaced(actor: Address, state: unknown): void {
+    if (!this.#isOver) this.#states.set(actor, state);
+  }
+
   blame(actors: readonly Address[]): void {
     this.#causes = actors;
   }
