@@ -29,6 +29,8 @@ const order = setup({
     },
     charging: {
       invoke: {
+        // With an id, a pending payment continues if a deploy renames this state.
+        id: 'charge',
         src: 'charge',
         input: ({ context }) => ({ cents: context.total }),
         // Each entry into this state is a new payment, so only a decline allows another `pay`.

@@ -22,6 +22,7 @@ const GITIGNORE = `node_modules/
 dist/
 data/
 cluster-data/
+backups/
 # Commit the packed Conclave, even if an enclosing repository ignores such files.
 !/vendor/
 !/vendor/*.tgz

@@ -352,7 +352,7 @@ class SimRun {
       this.#output.print(
         `${label}${plural(seeds, 'seed')}, ${plural(this.#failures.length + unmet, 'failure')}; ` +
           `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
-          `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time)${hash}`,
+          `${formatDuration(wallSeconds * 1000)} (${ratio < 100 ? ratio.toFixed(1) : formatCount(Math.round(ratio))}× real time)${hash}`,
       );
       if (summary?.isIdle) this.#output.print(NOTHING_TESTED);
     }

@@ -12,7 +12,8 @@ import { formatDuration, plural } from './quantities.js';
 import type { Explanation, SeedTask } from './run-seed.js';
 
 const WAITING_ADVICE =
-  "Requests stop when the faults stop, so 'eventually' must accept an actor that waits for one.";
+  "Requests stop when the faults stop. If the actors only wait for a request, 'eventually' must " +
+  'accept that state.';
 
 /** How the user named the scenario. */
 export interface Spelling {

@@ -55,8 +55,8 @@ export function dial({ host: given, port, tls }: SocketAddress): Socket {
 export function connected(socket: Socket, { host, port, tls }: SocketAddress): Promise<void> {
   const where = hostAndPort(plainHost(host), port);
   const how =
-    "start one with 'conclave serve', or check --host and --port; a server that is still " +
-    'starting or waiting for its peers does not answer yet, and says why in its log';
+    "start one with 'conclave serve', or check --host and --port; if the server is still " +
+    'starting or waiting for its peers, its log says so';
   return new Promise((resolve, reject) => {
     let timer: NodeJS.Timeout | undefined;
     socket.once('connect', () => {
