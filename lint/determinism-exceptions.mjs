@@ -99,6 +99,11 @@ export const EXCEPTIONS = [
     files: ['src/services/durable/xstate/random-calls.ts'],
   },
   {
+    reason: 'It only compares this function with the global one, to detect fake timers.',
+    names: ['setTimeout'],
+    files: ['src/services/durable/xstate/random-calls.ts'],
+  },
+  {
     reason: "This file replaces the clocks and the random numbers that a user's system sees.",
     names: ['Date', 'Math.random', 'globalThis', 'Promise'],
     files: ['src/tools/system-sim/clock.ts'],

@@ -148,7 +148,10 @@ function timeline(spans: readonly Span[]): string {
     const width = `calc((100% - 7rem) * ${(ms / longestMs).toFixed(2)})`;
     return `<div>kill<b style="width:${width}">${labelOf(span)}</b>${end}</div>`;
   });
-  const caption = tag('p', 'The trial whose two times are closest to their medians, drawn to scale.');
+  const caption = tag(
+    'p',
+    'The trial whose two times are closest to their medians, drawn to scale.',
+  );
   const picture = [tag('h2', TIMELINE_TITLE), ...bars, caption].join('');
   return spans.length === 0 ? '' : `<div class="card timeline">${picture}</div>`;
 }

@@ -349,10 +349,11 @@ class SimRun {
       const what = only === undefined ? '' : `of ${only.scenario} `;
       // The story's command identifies the failure. `--json` still has the hash.
       const hash = this.#tellsStory && hasFailed ? '' : `; trace hash ${traceHash}`;
+      const speed = ratio < 100 ? ratio.toFixed(1) : formatCount(Math.round(ratio));
       this.#output.print(
         `${label}${plural(seeds, 'seed')}, ${plural(this.#failures.length + unmet, 'failure')}; ` +
           `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
-          `${formatDuration(wallSeconds * 1000)} (${ratio < 100 ? ratio.toFixed(1) : formatCount(Math.round(ratio))}× real time)${hash}`,
+          `${formatDuration(wallSeconds * 1000)} (${speed}× real time)${hash}`,
       );
       if (summary?.isIdle) this.#output.print(NOTHING_TESTED);
     }
