@@ -172,6 +172,8 @@ function expectation({
   // In this short file, the bit is in the name of the checksum's field. No value changes.
   if (kind === 'sessions.json' && fault === 'changed in one bit') return 'either';
   if (kind === 'journal record') return 'start';
+  // The id only keeps another store from replacing this one's backups, so a new one will do.
+  if (kind === 'store-id.json') return 'start';
   // After a kill the logs are complete, and these journals look like a torn write.
   if (kind === 'journal') return /zeroed|older/.test(fault) ? 'either' : 'rebuild';
   if (fault === 'an older copy') return 'either';
