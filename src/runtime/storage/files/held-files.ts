@@ -3,7 +3,7 @@
  * virus scanners and indexers briefly open each new file, and during that time neither the file nor
  * its directory can be renamed or deleted.
  */
-import { existsSync, renameSync, rmSync, unlinkSync } from 'node:fs';
+import { existsSync, type RmOptions, renameSync, rmSync, unlinkSync } from 'node:fs';
 import { RENAMES_OPEN_FILES } from '../../platform/system.js';
 import { codeOf } from '../../support/errors.js';
 
@@ -12,7 +12,11 @@ const HELD = ['EPERM', 'EACCES', 'EBUSY', 'ENOTEMPTY'];
 /** Exponential backoff between retries, about five seconds in total. */
 const PAUSE_MS = 5;
 const PAUSE_MS_MAX = 2_560;
+/** The cache of a network file system may still show a deleted directory. */
+const PASSES_MAX = 10_000;
 const NOTHING = new Int32Array(new SharedArrayBuffer(4));
+
+type RmRetries = Pick<RmOptions, 'maxRetries' | 'retryDelay'>;
 
 /** Like `renameSync`, this replaces an existing file. */
 export function renameFile(from: string, to: string): void {
@@ -41,9 +45,15 @@ export function removeFile(path: string): void {
   }
 }
 
-/** Deletes a file or a whole directory tree if it exists. */
-export function removeTree(path: string): void {
-  retryWhileHeld(() => rmSync(path, { recursive: true, force: true }));
+/**
+ * Deletes a file or a whole directory tree if it exists. If another process deletes an entry first,
+ * `rmSync` leaves the rest of the tree and reports no error, so it may need several passes.
+ */
+export function removeTree(path: string, retries: RmRetries = {}): void {
+  for (let pass = 0; pass < PASSES_MAX; pass++) {
+    retryWhileHeld(() => rmSync(path, { recursive: true, force: true, ...retries }));
+    if (!existsSync(path)) return;
+  }
 }
 
 /** Runs `change`, and retries while the file may be open elsewhere. The options are for tests. */

@@ -24,7 +24,6 @@ import {
   readdirSync,
   readFileSync,
   rmdirSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -46,6 +45,7 @@ import {
 } from '../../../runtime/storage/files/atomic-file.js';
 import {
   removeFile,
+  removeTree,
   renameDirectory,
   renameFile,
 } from '../../../runtime/storage/files/held-files.js';
@@ -335,7 +335,7 @@ export class PlannedJob {
  * under another name.
  */
 function removeDirectory(path: string): void {
-  rmSync(path, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
+  removeTree(path, { maxRetries: 10, retryDelay: 100 });
 }
 
 /** Returns true if a file does not exist. `ESTALE` means that another machine has removed it. */
