@@ -3,6 +3,7 @@
  * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
  * end, and fails if the work throws or emits late.
  */
+import { createHook } from 'node:async_hooks';
 import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
 import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js';
 
@@ -10,6 +11,7 @@ import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js
 const WAIT_MS_MAX = 5_000;
 const POLL_MS = 2;
 const STABLE_SAMPLES = 3;
+const FILE_REQUESTS = new Set(['FSREQCALLBACK', 'FSREQPROMISE', 'FILEHANDLECLOSEREQ']);
 
 export interface BackgroundWorkOptions {
   /** Lists the types of the resources that keep this thread alive. */
@@ -25,6 +27,13 @@ export class BackgroundWork {
   /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
   #lateCall: Error | undefined;
+  /** The ids of the pending file requests, because the active resources omit `readFile`. */
+  readonly #requests = new Set<number>();
+  readonly #requestHook = createHook({
+    init: (id, type) => void (FILE_REQUESTS.has(type) && this.#requests.add(id)),
+    after: (id) => void this.#requests.delete(id),
+    trackPromises: false,
+  });
 
   constructor({ active, warn }: BackgroundWorkOptions) {
     // Bun does not have this function.
@@ -46,6 +55,8 @@ export class BackgroundWork {
       same = lasting.length === this.#before.length ? same + 1 : 0;
       this.#before = lasting;
     }
+    this.#requests.clear();
+    this.#requestHook.enable();
   }
 
   /**
@@ -77,12 +88,14 @@ export class BackgroundWork {
         );
       } else await sleep(POLL_MS);
     }
+    this.#requestHook.disable();
     if (this.#lateCall !== undefined) throw this.#lateCall;
   }
 
   /** Lists the resources that were created during the attempt and are still active. */
   #pending(): readonly string[] {
-    return without(this.#active(), this.#before);
+    const requests = this.#requests.size > 0 ? ['a file request'] : [];
+    return [...without(this.#active(), this.#before), ...requests];
   }
 }
 
