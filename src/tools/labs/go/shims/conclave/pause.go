@@ -10,6 +10,9 @@ var (
 	requestPause js.Value
 	// The channel on which each paused goroutine waits, by the number of its pause.
 	paused sync.Map
+	// Each site as a string of JavaScript. Only a finalizer frees such a string, and a busy loop
+	// lets none run, so a new one for each call would use up the memory.
+	sites = map[string]js.Value{}
 )
 
 // AllowPauses must not be called by an init function, which the simulator could not resume.
@@ -26,7 +29,12 @@ func Pause(site string, ordinal int) {
 	if requestPause.IsUndefined() {
 		return
 	}
-	if number := requestPause.Invoke(site, ordinal).Int(); number != 0 {
+	name, isKnown := sites[site]
+	if !isKnown {
+		name = js.ValueOf(site)
+		sites[site] = name
+	}
+	if number := requestPause.Invoke(name, ordinal).Int(); number != 0 {
 		resumed := make(chan struct{})
 		paused.Store(number, resumed)
 		Emit("paused", site)
