@@ -179,6 +179,24 @@ test('migrate: the suggested one continues a pending invoke that has another nam
   ]);
 });
 
+test('migrate: one suggestion covers a renamed field and a renamed state or invoke', async (t) => {
+  const invoking = (id: string) => ({ invoke: { id, src: 'pay', input: 5 } });
+  const record = recordOf(specOf(only(invoking('p'), { context: { cents: 7 } })));
+  const context = { balance: 0 };
+  for (const [state, id] of [
+    ['b', 'p'],
+    ['a', 'q'],
+  ] as const) {
+    const config = { initial: state, states: { [state]: invoking(id) }, context };
+    const { problem, remedy } = load(specOf(config), record);
+    t.match(problem, /'[ap]'.*Also, .* lost 'cents' and gained 'balance'/);
+    const migrate = runInThisContext(remedy.split('migrate: ')[1].replace('NEW_STATE', state));
+    const { snapshot, invokes } = load(specOf(config, { migrate }), record).state;
+    t.same([snapshot.value, snapshot.context], [state, { balance: 7 }]);
+    t.same(invokes, [{ id, src: 'pay', input: 5 }]);
+  }
+});
+
 test('migrate: an unusable result refuses the state', async (t) => {
   const record = recordOf(specOf(only({})));
   const nested = {

@@ -39,10 +39,10 @@ import {
   type SystemMigrate,
   versionText,
 } from './migration.js';
+import { combined, needsMigrate, renamingField, renamingState } from './suggested-migrate.js';
 import { ambiguousStateOf, editedTimers, isOfAfter } from './timer-edits.js';
 
 const NO_WORK = new DeclaredWork('');
-const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
 const SYSTEM = { get: peer };
 
 export interface LoadOptions {
@@ -116,8 +116,9 @@ export class StateLoader {
     const changed = stateMismatchOf(record, machine, snapshot);
     const rename = misfitOfFields(stored, record.context);
     let misfit: Misfit | undefined;
-    if (changed !== undefined) misfit = needsMigrate(changed, renaming(record, snapshot));
-    else if (snapshot !== undefined) {
+    if (changed !== undefined) {
+      misfit = needsMigrate(changed, snapshot === undefined ? renamingState(record.value) : {});
+    } else if (snapshot !== undefined) {
       const isWorkEdited = !hasSameWork(record, snapshot);
       misfit = (isWorkEdited ? this.#misfitOfWork(record, snapshot) : undefined) ?? rename;
       if (misfit === undefined && !isOutdated) {
@@ -126,7 +127,9 @@ export class StateLoader {
         misfit = adapted;
       }
     }
-    if (migrate === undefined) return isOutdated ? otherVersion(record) : (misfit as Misfit);
+    if (migrate === undefined) {
+      return isOutdated ? otherVersion(record) : combined(misfit as Misfit, rename);
+    }
     if (!this.#options.isDeploy) {
       const { problem } = misfit ?? otherVersion(record);
       return { problem, remedy: 'A restart does not migrate, so call startSystem again' };
@@ -195,7 +198,7 @@ export class StateLoader {
     const state = ambiguousStateOf(snapshot, { work, timers: record.timers });
     if (state === undefined) return undefined;
     const problem = `'${state.id}' has lost and gained keys in 'after', but a timer has fired`;
-    return needsMigrate(`${problem}. A migration starts all its timers afresh`, 'value, context');
+    return needsMigrate(`${problem}. A migration starts all its timers afresh`);
   }
 
   /** Fills in the `missing` fields, adapts the timers, and makes the new record. */
@@ -280,13 +283,10 @@ function misfitOfFields({ edit }: Stored, context: unknown): Misfit | undefined 
   const { from, to } = edit?.renameIn(context) ?? {};
   if (from === undefined || to === undefined) return undefined;
   const problem = `the initial context has lost ${quoted(from)} and gained ${quoted(to)}`;
-  const [old, renamed] = [from, to].map(([field = '']) => {
-    return IDENTIFIER.test(field) ? field : JSON.stringify(field);
-  });
-  // A later deploy may call this `migrate` again, with a context that it has already converted.
-  const given = `value, context: { ${renamed}: kept, ${old}: stored = kept, ...rest }`;
-  const result = `value, context: { ...rest, ${renamed}: stored }`;
-  return needsMigrate(`${problem}, which may be a rename`, result, given);
+  return needsMigrate(
+    `${problem}, which may be a rename`,
+    renamingField(from[0] ?? '', to[0] ?? ''),
+  );
 }
 
 /**
@@ -308,33 +308,14 @@ function invokeMisfit(
   const problem = workMismatchOf(record, snapshot);
   const declared = activeStatesOf(snapshot).flatMap((it) => it.invoke);
   const added = declared.filter((it) => !work.hasInvoke(it)).map(({ id }) => `'${id}'`);
-  if (added.length === 0) return needsMigrate(problem, 'value, context');
+  if (added.length === 0) return needsMigrate(problem);
   const removed = record.invokes.filter(({ id, src }) => {
     return !declared.some((it) => it.id === id && it.src === src);
   });
-  if (removed.length === 0)
-    return needsMigrate(problem, `value, context, ended: [${added.join(', ')}]`);
+  if (removed.length === 0) return needsMigrate(problem, { ended: `ended: [${added.join(', ')}]` });
   const source = removed.length === 1 && added.length === 1 ? removed[0]?.id : 'OLD_ID';
   const inputs = added.map((id) => `${id}: inputs['${source}']`).join(', ');
-  return needsMigrate(problem, `value, context, inputs: { ${inputs} }`, 'value, context, inputs');
-}
-
-/** `result` and `given` are the source text of the fields that `migrate` returns and reads. */
-function needsMigrate(problem: string, result: string, given = 'value, context'): Misfit {
-  const example = `migrate: ({ ${given} }) => ({ ${result} })`;
-  return {
-    problem,
-    remedy: `Run the code that stored it, or add this next to 'machine':\n  ${example}`,
-  };
-}
-
-function renaming({ value }: ActorRecord, snapshot: AnyMachineSnapshot | undefined): string {
-  if (snapshot !== undefined) return 'value, context';
-  const test =
-    typeof value === 'string'
-      ? `value === '${value}'`
-      : `JSON.stringify(value) === '${JSON.stringify(value)}'`;
-  return `value: ${test} ? 'NEW_STATE' : value, context`;
+  return needsMigrate(problem, { inputs: `inputs: { ${inputs} }` });
 }
 
 function otherVersion({ version }: ActorRecord): Misfit {

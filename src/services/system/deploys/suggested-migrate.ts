@@ -1,0 +1,54 @@
+/** Writes the `migrate` that an error suggests for a stored state which does not fit the code. */
+import type { StateValue } from 'xstate';
+import type { Misfit } from './migration.js';
+
+const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
+
+/** The source text of a `migrate`. By default, it passes on the value and the context. */
+interface Source {
+  /** The fields of its result, such as `value: 'open'`. */
+  readonly value?: string;
+  readonly context?: string;
+  readonly inputs?: string;
+  readonly ended?: string;
+  /** The pattern with which it reads the stored context. */
+  readonly storedContext?: string;
+}
+
+/** A misfit that a `migrate` can resolve. */
+export interface Suggestion extends Misfit {
+  readonly source?: Source;
+}
+
+export function needsMigrate(problem: string, source: Source = {}): Suggestion {
+  const { value = 'value', context = 'context', storedContext = 'context', inputs, ended } = source;
+  const given = ['value', storedContext, inputs && 'inputs'].filter(Boolean).join(', ');
+  const result = [value, context, inputs, ended].filter(Boolean).join(', ');
+  const example = `migrate: ({ ${given} }) => ({ ${result} })`;
+  const remedy = `Run the code that stored it, or add this next to 'machine':\n  ${example}`;
+  return { problem, remedy, source };
+}
+
+/** Suggests one `migrate` for two problems. Without two suggestions, it returns the first misfit. */
+export function combined(first: Suggestion, second: Suggestion | undefined): Misfit {
+  if (first === second || !first.source || !second?.source) return first;
+  const problem = `${first.problem}. Also, ${second.problem}`;
+  return needsMigrate(problem, { ...first.source, ...second.source });
+}
+
+export function renamingState(value: StateValue): Source {
+  const test =
+    typeof value === 'string'
+      ? `value === '${value}'`
+      : `JSON.stringify(value) === '${JSON.stringify(value)}'`;
+  return { value: `value: ${test} ? 'NEW_STATE' : value` };
+}
+
+export function renamingField(from: string, to: string): Source {
+  const [old, renamed] = [from, to].map((it) => (IDENTIFIER.test(it) ? it : JSON.stringify(it)));
+  // A later deploy may call this `migrate` again, with a context that it has already converted.
+  return {
+    storedContext: `context: { ${renamed}: kept, ${old}: stored = kept, ...rest }`,
+    context: `context: { ...rest, ${renamed}: stored }`,
+  };
+}
