@@ -7,10 +7,10 @@ import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import { performance } from 'node:perf_hooks';
 import { uuidV7 } from '../../runtime/support/node-globals.js';
+import { type Callable, Patches } from '../../runtime/support/patches.js';
 import { temporalNowAt } from '../../runtime/support/temporal-now.js';
 import { currentValues, type EntryValues } from './entry-values.js';
 
-type Callable = (...given: never[]) => unknown;
 /** Computes the result of a wrapped function during `apply`. `real` calls the original function. */
 type Derive = (values: EntryValues, given: unknown[], real: () => unknown) => unknown;
 
@@ -35,7 +35,7 @@ export function wrapGlobals(): () => void {
 }
 
 function patchAll(): Patches {
-  const patches = new Patches();
+  const patches = new EntryPatches();
   wrapClocks(patches);
   wrapTemporal(patches);
   wrapFormats(patches);
@@ -46,38 +46,17 @@ function patchAll(): Patches {
   return patches;
 }
 
-class Patches {
-  readonly #undos: (() => void)[] = [];
-
-  define(owner: object, name: string, descriptor: PropertyDescriptor): void {
-    const before = Object.getOwnPropertyDescriptor(owner, name);
-    Reflect.defineProperty(owner, name, { configurable: true, ...descriptor });
-    this.#undos.push(() => {
-      if (before === undefined) Reflect.deleteProperty(owner, name);
-      else Reflect.defineProperty(owner, name, before);
-    });
-  }
-
-  /** A proxy keeps the function's name and properties, such as `hrtime.bigint`. */
+class EntryPatches extends Patches {
   wrap(owner: object, name: string, derive: Derive): void {
-    // Node.js 26.0 has no `randomUUIDv7`.
-    if (!(name in owner)) return;
-    const value = new Proxy(Reflect.get(owner, name) as Callable, {
-      apply: (real, self, given) => {
-        const values = currentValues();
-        if (values === undefined) return Reflect.apply(real, self, given);
-        return derive(values, given, () => Reflect.apply(real, self, given));
-      },
+    this.intercept(owner, name, (real, self, given) => {
+      const values = currentValues();
+      if (values === undefined) return Reflect.apply(real, self, given);
+      return derive(values, given, () => Reflect.apply(real, self, given));
     });
-    this.define(owner, name, { value, writable: true });
-  }
-
-  undo(): void {
-    for (const undo of this.#undos.splice(0).reverse()) undo();
   }
 }
 
-function wrapClocks(patches: Patches): void {
+function wrapClocks(patches: EntryPatches): void {
   patches.wrap(Date, 'now', (values) => values.unixMs());
   const wrapped = new Proxy(Date, {
     apply: () => Reflect.construct(wrapped, []).toString(),
@@ -108,7 +87,7 @@ function wrapClocks(patches: Patches): void {
   });
 }
 
-function wrapTemporal(patches: Patches): void {
+function wrapTemporal(patches: EntryPatches): void {
   const entryNow = temporalNowAt(() => (currentValues() as EntryValues).unixMs());
   for (const [name, method] of Object.entries(entryNow)) {
     patches.wrap(globalThis.Temporal?.Now ?? {}, name, (_, given) => {
@@ -118,7 +97,7 @@ function wrapTemporal(patches: Patches): void {
 }
 
 /** Without a date, these methods format the present time. */
-function wrapFormats(patches: Patches): void {
+function wrapFormats(patches: EntryPatches): void {
   const { prototype } = Intl.DateTimeFormat;
   const { formatToParts } = prototype;
   const formatOf = Object.getOwnPropertyDescriptor(prototype, 'format')?.get as () => Callable;
@@ -137,7 +116,7 @@ function wrapFormats(patches: Patches): void {
 }
 
 /** Each wrapper first calls the real function, which validates the arguments. */
-function wrapCrypto(patches: Patches): void {
+function wrapCrypto(patches: EntryPatches): void {
   const wrap = (owner: object, name: string, replace: Replace): void => {
     patches.wrap(owner, name, (values, given, real) => {
       const result = real();
@@ -161,7 +140,7 @@ function wrapCrypto(patches: Patches): void {
 }
 
 /** OpenSSL generates keys from its own random source, so each replica would get another key. */
-function refuseKeyGeneration(patches: Patches): void {
+function refuseKeyGeneration(patches: EntryPatches): void {
   const refuse = (owner: object, name: string): void => {
     patches.wrap(owner, name, (values, _, real) => {
       // An entry without a seed may be an acknowledged one of an earlier release.

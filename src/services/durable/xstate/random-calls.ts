@@ -1,6 +1,7 @@
 /** Detects whether a user's function asks for random values. */
 import nodeCrypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
+import { Patches } from '../../../runtime/support/patches.js';
 import { setTimeout } from '../../../runtime/support/timers.js';
 
 /** Calls `onCall` whenever `run` calls a random function. Those functions keep their results. */
@@ -10,12 +11,20 @@ export function watchRandomCalls<T>(onCall: () => void, run: () => T): T {
     [globalThis.crypto, ['randomUUID', 'getRandomValues']],
     [nodeCrypto, ['randomUUID', 'randomUUIDv7', 'randomBytes', 'randomFillSync', 'randomInt']],
   ];
-  const undos = functions.flatMap(([owner, names]) => names.map((it) => wrap(owner, it, onCall)));
+  const patches = new Patches();
+  for (const [owner, names] of functions) {
+    for (const name of names) {
+      patches.intercept(owner, name, (real, self, given) => {
+        onCall();
+        return Reflect.apply(real, self, given);
+      });
+    }
+  }
   updateNamedImports();
   try {
     return run();
   } finally {
-    for (const undo of undos) undo();
+    patches.undo();
     updateNamedImports();
   }
 }
@@ -24,22 +33,4 @@ export function watchRandomCalls<T>(onCall: () => void, run: () => T): T {
 function updateNamedImports(): void {
   // The call covers all modules, so named imports would keep a test's fake timers after the test.
   if (globalThis.setTimeout === setTimeout) syncBuiltinESMExports();
-}
-
-/** Returns a function that restores the method, which may be an inherited one. */
-function wrap(owner: object, name: string, onCall: () => void): () => void {
-  // Node.js 26.0 has no `randomUUIDv7`.
-  if (!(name in owner)) return () => {};
-  const before = Object.getOwnPropertyDescriptor(owner, name);
-  const value = new Proxy(Reflect.get(owner, name), {
-    apply(real, self, given) {
-      onCall();
-      return Reflect.apply(real, self, given);
-    },
-  });
-  Reflect.defineProperty(owner, name, { value, configurable: true });
-  return () => {
-    if (before === undefined) Reflect.deleteProperty(owner, name);
-    else Reflect.defineProperty(owner, name, before);
-  };
 }
