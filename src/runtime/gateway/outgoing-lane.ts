@@ -52,7 +52,7 @@ const SLOW_PING_MICROS = 500_000;
 /** The error of a clock sample grows by this fraction of its age, because clocks drift apart. */
 const CLOCK_DRIFT = 1 / 1000;
 
-const ENDED = 'it closed the connection';
+export const ENDED = 'it closed the connection; it may have stopped or crashed';
 const UNANSWERED = 'it closed the connection during the handshake; it may be starting or stopping';
 
 export interface OutgoingLaneOptions {

@@ -6,7 +6,7 @@ import type { VersionStage } from './frames.js';
 import type { Build } from './hello.js';
 import type { IncomingConnection } from './incoming-connection.js';
 import type { ClockSample } from './majority-clock.js';
-import { type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoing-lane.js';
+import { ENDED, type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoing-lane.js';
 import { RaftBackpressure } from './raft-backpressure.js';
 import { SILENT_TICKS } from './watch.js';
 
@@ -169,7 +169,7 @@ export class Peer {
     const lane = incoming.hello?.lane as Lane;
     if (this.#incoming.get(lane) !== incoming) return;
     this.#incoming.delete(lane);
-    this.#changed('it closed the connection');
+    this.#changed(ENDED);
   }
 
   tick(): void {

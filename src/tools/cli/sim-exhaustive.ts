@@ -9,12 +9,10 @@ import type { Explanation, ExploreTask, SeedTask } from './run-seed.js';
 import type { SeedPool } from './seed-pool.js';
 import { printStory, quoted, type Spelling, storyWidth } from './sim-story.js';
 import type { SystemSearch } from './sim-system.js';
-import { printVerdict, type Verdict, verdictOf } from './sim-verdict.js';
+import { DEEPER_FACTOR, printVerdict, type Verdict, verdictOf } from './sim-verdict.js';
 
 /** The search for a shorter story gets this share of the budget. */
 const SHORTER_SHARE = 0.2;
-/** The command for a deeper search multiplies the budget by this. */
-const DEEPER_FACTOR = 10;
 /** A long search reports a newly finished bound at most this often, also without a terminal. */
 const BOUND_NOTE_MS = 15_000;
 

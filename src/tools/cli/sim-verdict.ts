@@ -124,6 +124,9 @@ function memoryReason(): string {
   return `the search has reached its limit of ${formatBytes(HELD_BYTES_MAX)}`;
 }
 
+/** The command for a deeper search multiplies the budget by this. */
+export const DEEPER_FACTOR = 10;
+
 /** `more` is the command that searches further, if a larger budget would help. */
 export function printVerdict(
   verdict: Verdict,
@@ -137,7 +140,8 @@ export function printVerdict(
   for (const [head, text] of detailsOf(verdict, search)) {
     output.print(hanging(`  ${head}: `, `${text}.`, output.columns));
   }
-  if (more !== undefined) output.print(`  For more: ${output.pasteable(more)}`);
+  if (more === undefined) return;
+  output.print(`  For ${DEEPER_FACTOR} times the budget: ${output.pasteable(more)}`);
 }
 
 function headlineOf(verdict: Verdict, search: SystemSearch): string {

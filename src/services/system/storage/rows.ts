@@ -82,7 +82,7 @@ export function withoutPlace(firstByte: number): number {
 
 export function foreignLog(owner: string): ConclaveError {
   const reason = 'a later release or another kind of actor has written it';
-  const message = `cannot load the stored state of '${owner}': ${reason}. It is kept`;
+  const message = `cannot load the stored state of '${owner}': ${reason}. Nothing was changed`;
   return new ConclaveError('DATA_VERSION', message);
 }
 
