@@ -206,8 +206,8 @@ class VersionsRun extends DurableRun {
       Object.assign(it, { peers: new Map() });
     }
     this.deployedSettings.set(old.address, settings);
-    // A process that is down restarts with the new settings when its fault ends.
-    if (!old.isAlive) return;
+    // A process that is down or closing restarts with the new settings when its fault ends.
+    if (!old.isAlive || old.isClosing) return;
     old.kill();
     this.processes[at] = new SimProcess(this, old.address);
   }

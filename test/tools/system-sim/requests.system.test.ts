@@ -112,7 +112,7 @@ for (const [name, { edit }] of firstOrRest(CHECKOUT_MISTAKES)) {
     const found = await conclaveHere(['sim', file, '--no-exhaustive']);
     t.match(found, { code: 1, stdout: /^Shrunk from .* to \d faults? and \d requests? /m });
     t.ok(Number(/\(\d+ of (\d+) steps\)/.exec(found.stdout)?.[1]) <= 25);
-    const [, story, words = ''] = /^( +ms .*)^Replay: .*? (--seed .*?)$/ms.exec(found.stdout) ?? [];
+    const [, story, words = ''] = /^( *ms .*)^Replay: .*? (--seed .*?)$/ms.exec(found.stdout) ?? [];
     t.match(await conclaveHere(['sim', file, ...words.split(' ')]), { code: 1, stdout: story });
   });
 }

@@ -76,7 +76,7 @@ async function checkLinearizable(t: Test, page: Page, save: Save): Promise<void>
 /** The browser must send the same requests as the search, and its stubs must choose alike. */
 async function checkRequests(page: Page, save: Save): Promise<void> {
   const example = readFileSync(join(ROOT, 'examples/checkout.ts'), 'utf8');
-  save(example.replace('idempotencyKey: keyOf(self)', 'idempotencyKey: crypto.randomUUID()'));
+  save(example.replace("target: 'unconfirmed'", "target: 'holding'"));
   await shows(page, '#search', 'was charged twice');
   await click(page, 'Show the failure');
   await shows(page, '#broken', 'was charged twice');

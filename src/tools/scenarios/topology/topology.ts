@@ -103,7 +103,7 @@ export class TopologyRun {
     if (hasBackups) this.#backups = new Backups(cluster, this.#workload);
     const { oldLogs } = cluster;
     if (oldLogs !== undefined) {
-      world.sim.after(cluster.random.uniform(1, world.durationMicros), () =>
+      world.sim.after(cluster.random.uniform(1, Math.max(1, world.durationMicros)), () =>
         this.#upgrade(oldLogs),
       );
     }
