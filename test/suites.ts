@@ -34,9 +34,9 @@ export function runsAlone(path: string): boolean {
   return path.endsWith(`.alone.${suiteOf(path)}.test.js`);
 }
 
-/** The number of jobs at a time. System tests often wait for a timer, a disk or a process. */
+/** The number of jobs at a time. Tests of processes often wait for a timer or a disk. */
 export function concurrencyOf(suite: Suite): number {
-  return Math.max(2, availableParallelism() + (suite === 'system' ? 1 : 0));
+  return Math.max(2, availableParallelism() + (suite === 'system' || suite === 'extended' ? 1 : 0));
 }
 
 /** The name of a compiled test file in reports, such as `actors/actor.test.js`. */

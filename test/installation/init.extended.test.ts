@@ -1,4 +1,7 @@
-/** Creates projects with `conclave init` from each form of installation, and uses them. */
+/**
+ * Creates projects with `conclave init` from a tarball and from a clone, and uses them. A git URL
+ * installs the same files as a tarball, which `smoke.system.test.ts` checks.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -20,7 +23,6 @@ import {
   commitWorkingTree,
   copyInstallation,
   type Installation,
-  installGitUrl,
   installTarball,
   ROOT,
   run,
@@ -245,8 +247,4 @@ test('the documented upgrade replaces a Conclave of the same version', NO_TIMEOU
   t.equal(readme(), 'upgraded');
   await run(project, 'npm', 'ci', ...INSTALL.slice(1));
   t.equal(readme(), 'upgraded', 'the lock file has the new tarball');
-});
-
-test('init works from a git URL', NO_TIMEOUT, async (t) => {
-  await create(t, await installGitUrl(clone, join(folder, 'git')), join(folder, 'from git'));
 });

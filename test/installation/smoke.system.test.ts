@@ -14,7 +14,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, type Test } from 'tap';
 import ts from 'typescript';
-import { firstOrAll, HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../repeats.js';
+import { firstOrAll, HAS_REPEATS, HAS_SAMPLE, repeatTest, scaledTest, test } from '../repeats.js';
+import { fingerprint } from '../runtime/storage/file-faults.js';
 import {
   commitWorkingTree,
   copyInstallation,
@@ -41,11 +42,6 @@ const [clone, tarball, git] = [
 file.teardown(() => rmSync(temporary, { recursive: true, force: true }));
 await commitWorkingTree(clone);
 
-async function useEverything(t: Test, installation: Installation): Promise<void> {
-  await useCommandsAndLibrary(t, installation);
-  await useTools(t, installation.entry, join(installation.project, 'tools'));
-}
-
 async function useCommandsAndLibrary(t: Test, { project, entry }: Installation): Promise<void> {
   await useCommands(t, entry, join(project, 'commands'));
   const cwd = join(project, 'library');
@@ -58,11 +54,13 @@ async function useCommandsAndLibrary(t: Test, { project, entry }: Installation):
 // Each of these two forms builds the project again. Without them, the tarball has the tested build.
 if (HAS_REPEATS) {
   scaledTest('a clone works after npm ci', { timeout: 0 }, async (t) => {
-    await useEverything(t, await installClone(clone));
+    const installation = await installClone(clone);
+    await useCommandsAndLibrary(t, installation);
+    await useTools(t, installation.entry, join(clone, 'tools'));
   });
 
   scaledTest('a git URL works', { timeout: 0 }, async (t) => {
-    await useEverything(t, await installGitUrl(clone, git));
+    await useCommandsAndLibrary(t, await installGitUrl(clone, git));
   });
 } else copyInstallation(clone);
 
@@ -72,6 +70,12 @@ scaledTest('a tarball works', { timeout: 0 }, async (t) => {
   if (!HAS_REPEATS) return;
   await useTools(t, installation.entry, join(tarball, 'tools'));
   await t.resolves(run(tarball, installation.entry, 'demo'));
+});
+
+// So the tools and the projects of `init` need tests in only one of the two forms.
+repeatTest('a git URL and a tarball install the same files', async (t) => {
+  const filesIn = (project: string) => fingerprint(join(project, 'node_modules/conclave'));
+  t.same(filesIn(git), filesIn(tarball));
 });
 
 scaledTest(
@@ -86,7 +90,7 @@ scaledTest(
       [],
     );
     const bundles = (folder: string): string[] => readdirSync(join(folder, 'dist/bundles'));
-    for (const other of firstOrAll([installed, clone, join(git, 'node_modules/conclave')])) {
+    for (const other of firstOrAll([installed, clone])) {
       t.same(bundles(other), bundles(ROOT), other);
     }
   },

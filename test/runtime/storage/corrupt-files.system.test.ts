@@ -5,6 +5,7 @@
 
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { t as file, type Test } from 'tap';
 import { recover } from '../../../src/entry/lazy.js';
 import { directoryNameOf } from '../../../src/runtime/storage/directory/data-directory.js';
@@ -41,10 +42,10 @@ const SAMPLE = [
 const isInTurn = HAS_REPEATS ? rotation(file, 4) : () => false;
 
 /** `CASES` selects cases by a regular expression. */
-function isWanted(name: string, isRepeated = HAS_REPEATS): boolean {
+function isWanted(name: string, isRepeat = HAS_REPEATS): boolean {
   const { CASES } = process.env;
   if (CASES !== undefined) return new RegExp(CASES).test(name);
-  return SAMPLE.some((it) => name.startsWith(it)) ? HAS_SAMPLE : isRepeated;
+  return SAMPLE.some((it) => name.startsWith(it)) ? HAS_SAMPLE : isRepeat;
 }
 
 function open(options: OpenStoreOptions) {
@@ -153,6 +154,17 @@ interface Case {
   readonly kind: string;
   readonly path: string;
   readonly fault: FileFault;
+}
+
+/**
+ * In each extended run, every fault meets every kind of file after one of the two stops. A cluster
+ * checks a replica's files with the same code as one server, so it runs only half as many of those.
+ */
+function isRepeated({ mode, stop, kind, fault }: Case): boolean {
+  if (kind.startsWith('journal')) return HAS_REPEATS;
+  const turn = crc32(kind) + ALL_FAULTS.indexOf(fault) + (stop === 'kill' ? 1 : 0);
+  const isCovered = mode === 'cluster' && /segment|snapshot|log id/.test(kind);
+  return isInTurn(turn) || (!isCovered && isInTurn(turn + 2));
 }
 
 /** `either`: the file may still be valid, or the store may not need it. */
@@ -369,12 +381,12 @@ for (const mode of ['one server', 'cluster']) {
       const cases = Object.entries(files).flatMap(([kind, path]) => {
         return ALL_FAULTS.map((fault) => ({ mode, stop, kind, path, fault }));
       });
-      for (const [at, given] of cases.entries()) {
+      for (const given of cases) {
         const name = `${mode}, ${stop}: ${given.kind} is ${given.fault}`;
-        // A cluster checks these files with the same code as one server, which gets every fault.
-        const isCovered = mode === 'cluster' && /segment|snapshot|log id/.test(given.kind);
-        const isRepeated = isCovered ? isInTurn(at) : HAS_REPEATS;
-        if (!isWanted(name, isRepeated) || !deployment.prepare(stop, [given.path], given.fault))
+        if (
+          !isWanted(name, isRepeated(given)) ||
+          !deployment.prepare(stop, [given.path], given.fault)
+        )
           continue;
         await t.test(name, async (t) => {
           await checkCase(t, deployment, given);

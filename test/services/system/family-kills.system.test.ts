@@ -3,11 +3,13 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { t as file } from 'tap';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
 import { partitionsOf } from '../../../src/services/system/messaging/addresses.js';
 import { PADDING_BYTES } from '../../fixtures/ledger-system.js';
 import type { Plan, ReportLine } from '../../fixtures/ledger-writer.js';
-import { scaledTest, seedsFrom } from '../../repeats.js';
+import { HAS_REPEATS, scaledTest, seedsFrom } from '../../repeats.js';
+import { rotation } from '../../rotation.js';
 import { projectWith } from '../../tools/cli/user-project.js';
 
 const WRITER = new URL('../../fixtures/ledger-writer.js', import.meta.url);
@@ -80,7 +82,8 @@ function callersOf(random: Prng, run: number): Plan['callers'] {
   });
 }
 
-for (const seed of seedsFrom(1, { system: 1, extended: 6 })) {
+const isInTurn = HAS_REPEATS ? rotation(file, 4) : () => true;
+for (const seed of seedsFrom(1, { system: 1, extended: 9 }).filter(isInTurn)) {
   scaledTest(`families: kills lose no acknowledged step or removal (seed ${seed})`, async (t) => {
     const random = stream(seed, 'test');
     const folder = projectWith(t, {});

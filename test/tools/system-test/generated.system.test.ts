@@ -37,7 +37,8 @@ import {
   nameOf,
   type ScriptStep,
 } from '../../fixtures/generated-system.js';
-import { scaledTest, seedsFrom } from '../../repeats.js';
+import { HAS_REPEATS, scaledTest, seedsFrom } from '../../repeats.js';
+import { rotation } from '../../rotation.js';
 import { until } from '../../until.js';
 
 suite.setTimeout(300_000);
@@ -221,8 +222,11 @@ scaledTest('generated systems: startSystem, testSystem and the simulator agree',
   // `testSystem` prints each dead letter.
   t.capture(console, 'error');
   const outcomes = new Set<string>();
-  for (const seed of seedsFrom(1, { system: 10, extended: 60 })) {
+  const isInTurn = HAS_REPEATS ? rotation(suite, 4) : () => true;
+  for (const seed of seedsFrom(1, { system: 10, extended: 90 }).filter(isInTurn)) {
     await compareHosts(t, seed, outcomes);
   }
+  // The system suite checks the generator, because its seeds do not change with the commit.
+  if (HAS_REPEATS) return;
   t.same([...outcomes].sort(), ['FINISHED', 'NOT_FOUND', 'STEP_FAILED', 'done', 'reply']);
 });

@@ -23,11 +23,13 @@ import {
   scaledTest,
   test,
 } from '../../../repeats.js';
+import { rotation } from '../../../rotation.js';
 import { ROOT } from '../../../suites.js';
 import { failuresOf, testOf } from '../own/rafts.js';
 import { COURSE, courseOf, edit, GO_FOLDERS, withGo } from './course.js';
 
 file.setTimeout(0);
+const isInTurn = HAS_REPEATS ? rotation(file, 4) : () => true;
 const { signal } = new AbortController();
 const build = (folder: string): Promise<GoRaftCode> => buildGoRaft(folder, signal);
 let built: Promise<GoRaftCode> | undefined;
@@ -89,7 +91,7 @@ for (const [at, folder] of firstOrAll(GO_FOLDERS.length === 0 ? [''] : GO_FOLDER
     const code = await build(join(COURSE, 'raft'));
     const raft = goRaft(code);
     const quick = /ReElection|RPCBytes|Count|Persist1|SnapshotAllCrash$|Search/;
-    t.same(failuresOf(raft, HAS_REPEATS ? /./ : quick, HAS_REPEATS ? 50 : 2), []);
+    t.same(failuresOf(raft, HAS_REPEATS ? /./ : quick, HAS_REPEATS ? 48 : 2, isInTurn), []);
     if (HAS_REPEATS) {
       const found = violationOf(testOf(withMistake(code, 'floods'), 'A/InitialElection'), {
         seed: 1,
@@ -245,7 +247,7 @@ test('a story gives no term for a server whose GetState has never returned', wit
 scaledTest('a Raft whose calls wait for its lock is not accused', withGo, async (t) => {
   const slow = withMistake(await testRaft(), 'slow');
   const names = HAS_REPEATS ? /^[ABD]\/(?!Count)|Persist|Search/ : /ConcurrentStarts|[BD]\/Search/;
-  t.same(failuresOf(slow, names, HAS_REPEATS ? 50 : 4), []);
+  t.same(failuresOf(slow, names, HAS_REPEATS ? 48 : 4, isInTurn), []);
 });
 
 repeatTest('the layouts of all years build unchanged', withGo, async (t) => {

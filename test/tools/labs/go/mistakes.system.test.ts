@@ -18,12 +18,14 @@ import { GoPauses } from '../../../../src/tools/labs/go-raft/go-pauses.js';
 import type { LabTest } from '../../../../src/tools/labs/lab-test.js';
 import { isSearch, searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { HAS_REPEATS, HAS_SAMPLE, scaledTest, seedCount, test } from '../../../repeats.js';
+import { rotation } from '../../../rotation.js';
 import { failuresOf, testOf } from '../own/rafts.js';
 import { withGo } from './course.js';
 import { courseWithMistakes, GO_MISTAKES, type GoMistake } from './mistakes.js';
 import { courseInStyle, STYLES } from './styles.js';
 
 file.setTimeout(0);
+const isInTurn = HAS_REPEATS ? rotation(file, 4) : () => true;
 const { signal } = new AbortController();
 const oneLine = (lines: readonly string[] = []) => lines.join(' ').replace(/[ |]+/g, ' ');
 /** Another version of Go has other runs, in which any of the default seeds may catch a mistake. */
@@ -120,6 +122,6 @@ test("goroutines pause only in the search, and not in the course's tests", withG
 for (const style of HAS_REPEATS ? STYLES : []) {
   scaledTest(`a correct Raft with ${style} passes the search`, withGo, async (t) => {
     const raft = goRaft(await buildGoRaft(courseInStyle(style, t.testdir()), signal));
-    t.same(failuresOf(raft, /Search/, seedCount({ system: 0, extended: 30 })), []);
+    t.same(failuresOf(raft, /Search/, seedCount({ system: 0, extended: 32 }), isInTurn), []);
   });
 }

@@ -61,11 +61,20 @@ export function testOf(raft: RaftUnderTest, name: string): LabTest {
   return raftTestsOn(raft).find(({ scenario }) => scenario.name.endsWith(`/${name}`)) as LabTest;
 }
 
-/** Runs one seed of the matching tests, and this many seeds of the matching searches. */
-export function failuresOf(raft: RaftUnderTest, names: RegExp, searchSeeds: number): string[] {
+/**
+ * Runs one seed of the matching tests, and this many seeds of the matching searches. `isInTurn`
+ * selects pairs of those, because a Raft in Go pauses only with even seeds.
+ */
+export function failuresOf(
+  raft: RaftUnderTest,
+  names: RegExp,
+  searchSeeds: number,
+  isInTurn: (pair: number) => boolean = () => true,
+): string[] {
   const failures: string[] = [];
   for (const test of raftTestsOn(raft).filter(({ part, name }) => names.test(`${part}/${name}`))) {
     for (let seed = 1; seed <= (isSearch(test) ? searchSeeds : 1); seed++) {
+      if (isSearch(test) && !isInTurn((seed - 1) >> 1)) continue;
       const violation = violationOf(test, { seed });
       if (violation) failures.push(`${test.part}/${test.name} seed ${seed}: ${violation.detail}`);
     }
