@@ -22,9 +22,14 @@ export function misfitOfErasure(
   edit: FieldEdit,
 ): Misfit | undefined {
   if (!hasFields(result)) return undefined;
+  const dropped = [...stored].filter(([old]) => !Object.hasOwn(result, old)).map(([, it]) => it);
+  const added = Object.keys(result).filter((field) => !stored.has(field));
+  // If a dropped value has no new field, a blank one may have been meant for it.
+  const keepsValues =
+    added.filter((it) => !isBlank(result[it])).length >=
+    dropped.filter((it) => !isBlank(it)).length;
   const wasBlank = (field: string): boolean => {
-    if (stored.has(field)) return isBlank(stored.get(field));
-    return stored.entries().some(([old, value]) => isBlank(value) && !Object.hasOwn(result, old));
+    return stored.has(field) ? isBlank(stored.get(field)) : keepsValues && dropped.some(isBlank);
   };
   const erased = Object.keys(result).filter((field) => {
     return isBlank(result[field]) && edit.hasValue(field) && !wasBlank(field);

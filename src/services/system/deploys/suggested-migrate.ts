@@ -29,7 +29,7 @@ export function needsMigrate(problem: string, source: Source = {}): Suggestion {
   return { problem, remedy, source };
 }
 
-/** Suggests one `migrate` for two problems. Without two suggestions, it returns the first misfit. */
+/** Suggests one `migrate` for two problems. Without two suggestions, it returns `first`. */
 export function combined(first: Suggestion, second: Suggestion | undefined): Misfit {
   if (first === second || !first.source || !second?.source) return first;
   const problem = `${first.problem}. Also, ${second.problem}`;
