@@ -1,7 +1,6 @@
-import { once } from 'node:events';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { Worker } from 'node:worker_threads';
 import { test } from 'tap';
 import { removeTree, retryWhileHeld } from '../../../src/runtime/storage/files/held-files.js';
 import { codeOf } from '../../../src/runtime/support/errors.js';
@@ -35,22 +34,20 @@ test('storage: a change to a file waits until a scanner has closed it', (t) => {
   t.end();
 });
 
-const REMOVER = `const { workerData: { path, started } } = require('node:worker_threads');
-  Atomics.store(started, 0, 1);
-  Atomics.notify(started, 0);
-  try { require('node:fs').rmSync(path, { recursive: true, force: true }); } catch {}`;
-
-test('storage: a tree is removed whole while another thread removes a part of it', async (t) => {
-  const root = join(t.testdir(), 'job');
-  const path = join(root, 'attempt');
-  for (let round = 0; round < 4; round++) {
-    mkdirSync(path, { recursive: true });
-    for (let file = 0; file < 300; file++) writeFileSync(join(path, `${file}`), '');
-    const started = new Int32Array(new SharedArrayBuffer(4));
-    const remover = new Worker(REMOVER, { eval: true, workerData: { path, started } });
-    Atomics.wait(started, 0, 0);
+test('storage: a tree is removed whole although another process removes a part', async (t) => {
+  const root = join(t.testdir({ job: { 'map-0': {}, 'map-1': {}, 'plan.json': '' } }), 'job');
+  const { rmSync } = fs;
+  const vanishing = ['map-0', 'map-1'];
+  // Node.js returns from the call as soon as an entry that it has listed is missing.
+  const { restore } = t.capture(fs, 'rmSync', (_, options) => {
+    rmSync(join(root, vanishing.pop() ?? ''), options);
+  });
+  syncBuiltinESMExports();
+  try {
     removeTree(root);
-    t.notOk(existsSync(root));
-    await once(remover, 'exit');
+  } finally {
+    restore();
+    syncBuiltinESMExports();
   }
+  t.notOk(fs.existsSync(root));
 });
