@@ -65,6 +65,7 @@ test('remote clients: under kill -9, 10,000 orders lose no event and apply none 
   // The kills follow the orders' progress alone, so all of them happen under load.
   for (const [round, server] of SERVERS.entries()) {
     await callers.until(2_500 * round + 1_000);
+    t.comment(`server ${server} is killed after ${callers.paid} paid orders`);
     await fleet.get(server).end('SIGKILL');
     await callers.until(2_500 * round + 2_000);
     fleet.start(server, { words });
@@ -72,6 +73,7 @@ test('remote clients: under kill -9, 10,000 orders lose no event and apply none 
     workers.push(startProcess(t, 'worker', options));
   }
   await Promise.all([callers.until(ORDERS), booked]);
+  t.comment('all orders are paid and booked');
 
   const outcomes: Record<string, number> = {};
   for await (const { snapshot } of durable.list('order')) {
