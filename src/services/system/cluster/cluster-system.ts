@@ -143,6 +143,10 @@ export class ClusterSystem {
       const problem = `this server cannot take over${until}`;
       const message = `${problem}: ${describeForLog(event.error)}`;
       warn('system', `${problem}: ${messageOf(event.error)}`, 'error', { message });
+    } else if (event.type === 'expired' && this.#leaving !== undefined) {
+      // This is usual when all servers stop at once.
+      const message = 'closes without a handover, because it reaches no majority';
+      warn('system', message, 'info', { event: 'system_deactivated' });
     } else if (event.type !== 'standby') {
       const level = event.type === 'handedOver' ? 'info' : 'warn';
       warn('system', DEACTIVATIONS[event.type], level, { event: 'system_deactivated' });

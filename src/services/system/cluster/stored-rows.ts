@@ -103,7 +103,7 @@ export function checkRows(
         if (unfit[0] !== undefined) throw unloadableError(owner, unfit[0], count);
       }
     } catch (cause) {
-      throw refusal(`actor '${owner}'`, cause as Error);
+      throw refusal(`cannot start '${owner}'`, cause as Error);
     }
   }
 }

@@ -48,7 +48,8 @@ export function unloadableError(family: string, members: StoredMembers, count: n
   const misfit = members.states.get(members.misfits[0] as Address) as Misfit;
   const some = listOf(keys, count);
   const problem = `the family '${family}' cannot load ${count} of its members: ${some}`;
-  const remedy = `${misfit.remedy}\nTo start without these members, pass skipIncompatible: true`;
+  const skipping = 'To start without these members, whose calls then fail';
+  const remedy = `${misfit.remedy}\n${skipping}, pass skipIncompatible: true`;
   return incompatibleError(`${problem}. For '${keys[0]}'`, { ...misfit, remedy });
 }
 

@@ -211,6 +211,32 @@ repeatTest('a server without a majority stops its callbacks, and later continues
   t.same(await totalsOn(active), { out: paid, got: paid });
 });
 
+repeatTest(
+  'the last server closes without a warning about its lease, and loses nothing',
+  async (t) => {
+    const cluster = await clusterOf(t, { bank: BANK });
+    const [first] = await cluster.startAll('bank');
+    const [active, ...others] = await cluster.roles(first as Server);
+    await startPaying(active);
+    await paysMore(active);
+    const paid = await stopPaying(active);
+    // The frozen standbys cannot acknowledge the handover.
+    const warnings = await active.run(
+      async ({ system, notes }, pids) => {
+        const before = notes.warnings.length;
+        for (const pid of pids) process.kill(pid, 'SIGSTOP');
+        await system.close();
+        return notes.warnings.slice(before);
+      },
+      others.map((it) => it.child.pid as number),
+    );
+    t.notMatch(warnings.join(), /could not commit/);
+    await Promise.all([active, ...others].map((it) => it.kill()));
+    const [restarted] = await cluster.startAll('bank');
+    t.same(await totalsOn(restarted as Server), { out: paid, got: paid });
+  },
+);
+
 repeatTest('a message whose step ends the process becomes a dead letter', async (t) => {
   const cluster = await clusterOf(t, { bank: BANK });
   const [first] = await cluster.startAll('bank');
