@@ -1,4 +1,10 @@
 // Runs main.ts as three servers on this machine, and restarts a server that was killed.
+//
+// For a rolling deploy, start each server yourself, and then restart one at a time from the folder
+// of the new version. This is the first of the three servers:
+//
+//   JOIN=127.0.0.1:3004,127.0.0.1:3005,127.0.0.1:3006 PEER_PORT=3004 SERVER_NAME=shop-1 \
+//     PORT=3001 DATA_DIR=cluster-data/1 node ../shop-v2/src/main.ts
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { SystemHealth } from 'conclave/system';

@@ -16,6 +16,10 @@ const system = await startSystem<typeof shop>({
   ...(JOIN && { join: JOIN.split(','), peerPort: Number(PEER_PORT) }),
   ...(SERVER_NAME && { name: SERVER_NAME }),
   ...(CERTS && { certs: CERTS }),
+}).catch((error) => {
+  // If stored orders do not fit the edited shop, the message says what to do.
+  console.error(error.cause?.code === 'INCOMPATIBLE' ? error.message : error);
+  process.exit(1);
 });
 
 // GET /health, GET /orders/ID, POST /orders/ID/add?cents=300 and POST /orders/ID/pay.
