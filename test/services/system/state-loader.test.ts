@@ -393,12 +393,11 @@ test('migrate may not erase a field that has an initial value', async (t) => {
       t.match(contextAfter(stored, { cents: 0 }, convert), /undefined or NaN for 'cents'/);
     }
   }
-  const misspelt = ({ balanse }: Any) => ({ cents: balanse });
+  const misspelt = ({ balanse }: Any) => ({ cents: balanse, currency: 'EUR' });
   const withBlank = { balance: 5, coupon: undefined };
   t.match(contextAfter(withBlank, { cents: 0 }, misspelt), /undefined or NaN for 'cents'/);
   t.strictSame(contextAfter({ balance: 5 }, { cents: 0 }, renamed), { cents: 5 });
   const blank = { cents: undefined };
-  t.strictSame(contextAfter({ balance: undefined }, { cents: 0 }, renamed), blank, 'a rename');
   t.strictSame(contextAfter(blank, { cents: 0 }, renamed), blank, 'it was stored so');
   t.strictSame(contextAfter({ cents: 5 }, blank, renamed), blank, 'it starts so');
 });

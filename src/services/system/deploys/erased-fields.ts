@@ -15,22 +15,14 @@ export function storedFieldsOf(context: unknown): StoredFields {
   return new Map(hasFields(context) ? Object.entries(context) : []);
 }
 
-/** A field may be blank if it starts so, was stored so, or may be the new name of a blank field. */
+/** A field may be blank only if it starts so, or was stored so under the same name. */
 export function misfitOfErasure(
   stored: StoredFields,
   result: unknown,
   edit: FieldEdit,
 ): Misfit | undefined {
   if (!hasFields(result)) return undefined;
-  const dropped = [...stored].filter(([old]) => !Object.hasOwn(result, old)).map(([, it]) => it);
-  const added = Object.keys(result).filter((field) => !stored.has(field));
-  // If a dropped value has no new field, a blank one may have been meant for it.
-  const keepsValues =
-    added.filter((it) => !isBlank(result[it])).length >=
-    dropped.filter((it) => !isBlank(it)).length;
-  const wasBlank = (field: string): boolean => {
-    return stored.has(field) ? isBlank(stored.get(field)) : keepsValues && dropped.some(isBlank);
-  };
+  const wasBlank = (field: string): boolean => stored.has(field) && isBlank(stored.get(field));
   const erased = Object.keys(result).filter((field) => {
     return isBlank(result[field]) && edit.hasValue(field) && !wasBlank(field);
   });
