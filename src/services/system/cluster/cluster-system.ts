@@ -145,7 +145,7 @@ export class ClusterSystem {
       warn('system', `${problem}: ${messageOf(event.error)}`, 'error', { message });
     } else if (event.type === 'expired' && this.#leaving !== undefined) {
       // This is usual when all servers stop at once.
-      const message = 'closes without a handover, because it reaches no majority';
+      const message = 'closes without a handover, because it could not commit for 3 s';
       warn('system', message, 'info', { event: 'system_deactivated' });
     } else if (event.type !== 'standby') {
       const level = event.type === 'handedOver' ? 'info' : 'warn';
