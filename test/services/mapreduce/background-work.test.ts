@@ -1,9 +1,14 @@
+import * as crypto from 'node:crypto';
 import { readFile as readWithCallback } from 'node:fs';
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import * as zlib from 'node:zlib';
 import { test } from 'tap';
 import { BackgroundWork } from '../../../src/services/mapreduce/attempt/background-work.js';
+
+const ZEROS = Buffer.alloc(100_000);
+const GZIPPED = zlib.gzipSync(ZEROS);
 
 test('mapreduce: endless background work delays one attempt, and is reported once', async (t) => {
   const told: string[] = [];
@@ -30,13 +35,20 @@ test('mapreduce: endless background work delays one attempt, and is reported onc
   await backgroundWork.ended(10);
 });
 
-test('mapreduce: an attempt waits for file requests that are no active resources', async (t) => {
+test('mapreduce: an attempt waits for each kind of request in the thread pool', async (t) => {
   const path = join(t.testdir({ file: 'text' }), 'file');
   const requests: readonly ((path: string) => Promise<unknown>)[] = [
     readFile,
     promisify(readWithCallback),
     stat,
     (it) => writeFile(it, 'text'),
+    () => promisify(crypto.pbkdf2)('password', 'salt', 1000, 8, 'sha1'),
+    () => promisify(crypto.randomBytes)(100_000),
+    () => crypto.subtle.digest('SHA-256', ZEROS),
+    () => crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, ['sign']),
+    () => promisify(zlib.gunzip)(GZIPPED),
+    () => promisify(zlib.zstdCompress)(ZEROS),
+    () => zlib.createGunzip().end(GZIPPED).toArray(),
   ];
   const backgroundWork = new BackgroundWork({ active: () => [], warn: (it) => t.fail(it) });
   for (const request of requests) {
@@ -48,6 +60,31 @@ test('mapreduce: an attempt waits for file requests that are no active resources
     };
     void work();
     await backgroundWork.ended(Infinity);
-    t.equal(count, 5);
+    t.equal(count, 5, String(request));
+  }
+});
+
+test('mapreduce: an attempt does not wait for crypto or zlib that has ended', async (t) => {
+  const uses: readonly (() => unknown)[] = [
+    () => crypto.pbkdf2Sync('password', 'salt', 1, 8, 'sha1'),
+    () => crypto.getRandomValues(new Uint8Array(10_000)),
+    () => crypto.generateKeyPairSync('ed25519'),
+    () => crypto.subtle.importKey('spki', ZEROS, 'Ed25519', true, ['verify']).catch(() => {}),
+    () => zlib.gunzipSync(GZIPPED),
+    () => promisify(zlib.gunzip)(ZEROS).catch(() => {}),
+    () => zlib.createGunzip(),
+    () => zlib.createGunzip().end(GZIPPED).destroy(),
+    () => zlib.createGunzip().end(GZIPPED).take(1).toArray(),
+  ];
+  for (const use of uses) {
+    const warnings: string[] = [];
+    const backgroundWork = new BackgroundWork({
+      active: () => [],
+      warn: (it) => warnings.push(it),
+    });
+    await backgroundWork.begin();
+    await use();
+    await backgroundWork.ended(Infinity);
+    t.same(warnings, [], String(use));
   }
 });

@@ -3,15 +3,14 @@
  * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
  * end, and fails if the work throws or emits late.
  */
-import { createHook } from 'node:async_hooks';
 import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
 import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js';
+import { ThreadPoolRequests } from './thread-pool-requests.js';
 
 /** Work that never ends, such as an open connection, delays one attempt by at most this long. */
 const WAIT_MS_MAX = 5_000;
 const POLL_MS = 2;
 const STABLE_SAMPLES = 3;
-const FILE_REQUESTS = new Set(['FSREQCALLBACK', 'FSREQPROMISE', 'FILEHANDLECLOSEREQ']);
 
 export interface BackgroundWorkOptions {
   /** Lists the types of the resources that keep this thread alive. */
@@ -27,13 +26,7 @@ export class BackgroundWork {
   /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
   #lateCall: Error | undefined;
-  /** The ids of the pending file requests, because the active resources omit `readFile`. */
-  readonly #requests = new Set<number>();
-  readonly #requestHook = createHook({
-    init: (id, type) => void (FILE_REQUESTS.has(type) && this.#requests.add(id)),
-    after: (id) => void this.#requests.delete(id),
-    trackPromises: false,
-  });
+  readonly #requests = new ThreadPoolRequests();
 
   constructor({ active, warn }: BackgroundWorkOptions) {
     // Bun does not have this function.
@@ -55,8 +48,7 @@ export class BackgroundWork {
       same = lasting.length === this.#before.length ? same + 1 : 0;
       this.#before = lasting;
     }
-    this.#requests.clear();
-    this.#requestHook.enable();
+    this.#requests.start();
   }
 
   /**
@@ -88,14 +80,13 @@ export class BackgroundWork {
         );
       } else await sleep(POLL_MS);
     }
-    this.#requestHook.disable();
+    this.#requests.stop();
     if (this.#lateCall !== undefined) throw this.#lateCall;
   }
 
   /** Lists the resources that were created during the attempt and are still active. */
   #pending(): readonly string[] {
-    const requests = this.#requests.size > 0 ? ['a file request'] : [];
-    return [...without(this.#active(), this.#before), ...requests];
+    return [...without(this.#active(), this.#before), ...this.#requests.pending()];
   }
 }
 
