@@ -171,6 +171,17 @@ test("sim --from: the story shows a member's migration, and ends with its result
   );
 });
 
+test('sim --from: the story has the suggested migrate on one line', async (t) => {
+  const wallet = (state: string) => `
+    const machine = createMachine({ initial: '${state}', states: { ${state}: { on: { poke: {} } } } });
+    export default defineSystem({
+      actors: { wallet: { machine, persist: true } },
+      requests: { wallet: ['poke'] },
+    });`;
+  const { stdout } = await deployOf(t, wallet('waitingForTheFirstDeposit'), wallet('open'))();
+  t.match(stdout, /'machine':\n {2}migrate: \(.*'NEW_STATE' : value, context \}\)\n\nReplay: /);
+});
+
 test('sim --from: it refuses the options and the modules that do not fit', async (t) => {
   const run = deployOf(t, bookingModule(), bookingModule());
   t.match(await run('--exhaustive'), { code: 2, stderr: /--from runs only seeds/ });

@@ -42,6 +42,8 @@ const LATE_MICROS = 20_000;
 /** A longer row or violation loses its middle, because the outcome is usually at the end. */
 const ROW_CHARS = 400;
 const VIOLATION_CHARS = 1000;
+/** The break before a detail's last line, if that is indented code. A story does not wrap it. */
+const SUGGESTED_CODE = /(?<=:)\n {2}(?=\S.*$)/;
 /** A transcript has every step, and does not depend on a violation. */
 const NO_FINAL_STEP = -1;
 
@@ -285,12 +287,14 @@ class StoryRecorder implements Recorder, Narrator {
     const problem = detail.replace(/; last commits: .*/s, '');
     const subjects = new Set([problem, ...faults].flatMap(subjectsOf));
     for (const name of [...named, ...this.#sim.names()]) subjects.delete(name);
-    const sentence = oneLine(detail, VIOLATION_CHARS)
+    const [prose = '', code] = detail.split(SUGGESTED_CODE);
+    const codeLines = code === undefined ? [] : [`  ${oneLine(code, Infinity)}`];
+    const sentence = oneLine(prose, VIOLATION_CHARS)
       .replace(/(?<=^|stopped: )[SL]\d+b?: |\.$/g, '')
       .replace(/\b(\d{4,}) µs/g, (_, micros) => `${micros / 1000} ms`);
     const end = [
       ...this.#finalStates(suspects),
-      `${headline} at ${millis(atMicros)}: ${sentence}.`,
+      `${headline} at ${millis(atMicros)}: ${sentence}${code === undefined ? '.' : ''}`,
     ];
     const relevant =
       this.#style.select?.(this.#rows, violation, this.#causes) ?? this.#relevantRows(problem);
@@ -314,6 +318,7 @@ class StoryRecorder implements Recorder, Narrator {
         `${heading}   ${share}`,
         ...diagram,
         ...fit(end),
+        ...codeLines,
       ];
     };
     const essential = ranked.filter(({ weight }) => weight === WEIGHT.essential).length;
@@ -324,7 +329,8 @@ class StoryRecorder implements Recorder, Narrator {
     const steps = relevant.flatMap((it) =>
       shown.has(it) ? `${millis(it.atMicros)}: ${it.text}` : [],
     );
-    return { lines: draw(count, lineChars), sentences: [...steps, ...end], rows: shown.size };
+    const sentences = [...steps, ...end, ...codeLines];
+    return { lines: draw(count, lineChars), sentences, rows: shown.size };
   }
 
   #relevantRows(problem: string): readonly Row[] {
