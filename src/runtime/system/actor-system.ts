@@ -462,8 +462,9 @@ export class ActorSystem {
     });
     if (busy.length === 0) return;
     const message =
-      `close() stops these busy actors after ${waits * timeoutMs} ms, which aborts their ` +
-      `promises and loses their pending messages: ${listOf(busy)}. To wait longer, pass drainMs`;
+      `close() stops these busy actors after ${waits * timeoutMs} ms: ${listOf(busy)}. ` +
+      'That aborts their promises, and loses their pending messages, except those between ' +
+      'persistent actors. To wait longer, pass drainMs';
     this.warn(DRAIN_TIMEOUT_EVENT, message, { actors: busy });
   }
 
