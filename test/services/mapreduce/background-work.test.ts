@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import * as crypto from 'node:crypto';
 import { readFile as readWithCallback } from 'node:fs';
 import { readFile, stat, writeFile } from 'node:fs/promises';
@@ -9,6 +10,10 @@ import { BackgroundWork } from '../../../src/services/mapreduce/attempt/backgrou
 
 const ZEROS = Buffer.alloc(100_000);
 const GZIPPED = zlib.gzipSync(ZEROS);
+
+class Query extends AsyncResource {
+  run() {}
+}
 
 test('mapreduce: endless background work delays one attempt, and is reported once', async (t) => {
   const told: string[] = [];
@@ -23,6 +28,9 @@ test('mapreduce: endless background work delays one attempt, and is reported onc
   active = [...active, 'Timeout'];
   await backgroundWork.ended(10);
   t.equal(told.length, 1);
+  active = [...active, 'FSReqPromise'];
+  await backgroundWork.ended(10);
+  t.match(told[1], /\(FSReqPromise\)/, 'other kinds of work are still awaited');
   t.throws(() => backgroundWork.calledLate('emit', 'map'), {
     message: /await the code that calls it/,
   });
@@ -49,8 +57,12 @@ test('mapreduce: an attempt waits for each kind of request in the thread pool', 
     () => promisify(zlib.gunzip)(GZIPPED),
     () => promisify(zlib.zstdCompress)(ZEROS),
     () => zlib.createGunzip().end(GZIPPED).toArray(),
+    () => new Promise((resolve) => loadedStream.write(ZEROS, resolve)),
   ];
-  const backgroundWork = new BackgroundWork({ active: () => [], warn: (it) => t.fail(it) });
+  const active = () => process.getActiveResourcesInfo().filter((it) => /Req/.test(it));
+  const backgroundWork = new BackgroundWork({ active, warn: (it) => t.fail(it) });
+  backgroundWork.beforeLoad();
+  const loadedStream = zlib.createGzip().resume();
   for (const request of requests) {
     await backgroundWork.begin();
     let count = 0;
@@ -73,6 +85,7 @@ test('mapreduce: an attempt does not wait for crypto or zlib that has ended', as
     () => zlib.gunzipSync(GZIPPED),
     () => promisify(zlib.gunzip)(ZEROS).catch(() => {}),
     () => zlib.createGunzip(),
+    () => new Query('DB_REQUEST').run(),
     () => zlib.createGunzip().end(GZIPPED).destroy(),
     () => zlib.createGunzip().end(GZIPPED).take(1).toArray(),
   ];

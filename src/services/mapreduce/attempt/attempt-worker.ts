@@ -73,6 +73,7 @@ export default async function run(request: WorkerRequest): Promise<WorkerReply> 
 async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promise<WorkerReply> {
   const { job, id } = attempt;
   const startMicros = threadCpuMicros();
+  if (job.app.type === 'module') backgroundWork.beforeLoad();
   const app = await loadOnce(job);
   const scratch = scratchPath(job.directory, id);
   const path = resultPath(job.directory, id);

@@ -15,14 +15,15 @@ const STABLE_SAMPLES = 3;
 export interface BackgroundWorkOptions {
   /** Lists the types of the resources that keep this thread alive. */
   readonly active?: () => readonly string[];
-  /** Called at most once, if background work does not end in time. */
+  /** Called at most once for each kind of background work that does not end in time. */
   readonly warn: (message: string) => void;
 }
 
 export class BackgroundWork {
   readonly #active: () => readonly string[];
   readonly #warn: (message: string) => void;
-  #shouldWait = true;
+  /** The kinds of resources that once outlasted the wait. Later attempts do not wait for them. */
+  readonly #endless = new Set<string>();
   /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
   #lateCall: Error | undefined;
@@ -32,6 +33,11 @@ export class BackgroundWork {
     // Bun does not have this function.
     this.#active = active ?? (() => process.getActiveResourcesInfo?.() ?? []);
     this.#warn = warn;
+  }
+
+  /** Call this before the app loads, because attempts may use a stream that it creates then. */
+  beforeLoad(): void {
+    this.#requests.start();
   }
 
   /**
@@ -70,13 +76,13 @@ export class BackgroundWork {
     const endMs = performance.now() + Math.min(WAIT_MS_MAX, stalledMs / 2);
     // One turn of the event loop settles all promises that wait only for other promises.
     await nextTurn();
-    while (this.#shouldWait && this.#lateCall === undefined && this.#pending().length > 0) {
+    while (this.#lateCall === undefined && this.#pending().length > 0) {
       if (performance.now() > endMs) {
-        this.#shouldWait = false;
-        const kinds = [...new Set(this.#pending())].join(', ');
+        const kinds = [...new Set(this.#pending())];
+        for (const kind of kinds) this.#endless.add(kind);
         this.#warn(
-          `the app is still running background work (${kinds}); any pairs that it emits now ` +
-            'are lost',
+          `the app is still running background work (${kinds.join(', ')}); any pairs that it ` +
+            'emits now are lost',
         );
       } else await sleep(POLL_MS);
     }
@@ -86,7 +92,8 @@ export class BackgroundWork {
 
   /** Lists the resources that were created during the attempt and are still active. */
   #pending(): readonly string[] {
-    return [...without(this.#active(), this.#before), ...this.#requests.pending()];
+    const kinds = [...without(this.#active(), this.#before), ...this.#requests.pending()];
+    return kinds.filter((kind) => !this.#endless.has(kind));
   }
 }
 

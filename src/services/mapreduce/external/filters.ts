@@ -160,6 +160,8 @@ async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'sc
     ...(encoding !== undefined && { encoding: encoding.name }),
   };
   const reference = findApp(options.app, appOptions);
+  const backgroundWork = new BackgroundWork({ warn });
+  if (reference.type === 'module') backgroundWork.beforeLoad();
   const app = await loadFilterApp(reference, appOptions, warn);
   for (const notice of ignoredOptions({ pattern }, reference, traitsOf(app))) warn(notice);
   const { combines, splittable, exportWarnings } = traitsOf(app);
@@ -182,7 +184,7 @@ async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'sc
     memoryBytes: options.memoryBytes ?? MEMORY_BYTES,
     directory: '',
   };
-  return { job, app, progress, backgroundWork: new BackgroundWork({ warn }) };
+  return { job, app, progress, backgroundWork };
 }
 
 /** Reports an exception from the app as an `APP` error. */
