@@ -288,7 +288,7 @@ class StoryRecorder implements Recorder, Narrator {
     const subjects = new Set([problem, ...faults].flatMap(subjectsOf));
     for (const name of [...named, ...this.#sim.names()]) subjects.delete(name);
     const [prose = '', code] = detail.split(SUGGESTED_CODE);
-    const codeLines = code === undefined ? [] : [`  ${oneLine(code, Infinity)}`];
+    const codeLines = code === undefined ? [] : [`  ${oneLine(code, VIOLATION_CHARS)}`];
     const sentence = oneLine(prose, VIOLATION_CHARS)
       .replace(/(?<=^|stopped: )[SL]\d+b?: |\.$/g, '')
       .replace(/\b(\d{4,}) µs/g, (_, micros) => `${micros / 1000} ms`);
