@@ -11,6 +11,7 @@ export class ThreadPoolRequests {
     init: (id, type, _trigger, resource) => {
       // The app's own resources may have a method of the same name.
       if (resource instanceof AsyncResource) return;
+      // A zlib stream submits each chunk with `write`. The other requests are jobs with `run`.
       const method = type === 'ZLIB' ? 'write' : 'run';
       observeSubmissions(resource, method, () => void this.#pending.set(id, type));
     },
