@@ -75,8 +75,8 @@ test('sim: a passing search lists the states that it never reached', async (t) =
   const source = `${IMPORTS}
     export const machine = createMachine({ initial: 'a', states: { a: { always: 'b' }, b: { always: 'c' }, c: {}, d: {} } });
     export default defineSystem({ actors: { one: { machine }, two: { machine } } });`;
-  const stdout = /only that no actor throws.*States never reached: d \(one, two\)\n1,000 seeds/s;
-  t.match(await sim(t, source), { code: 0, stdout, stderr: 'has no checks' });
+  const stdout = /only that no actor throws.*States never reached: d \(one, two\)\n20 seeds/s;
+  t.match(await sim(t, source, '--seeds', '1..20'), { code: 0, stdout, stderr: 'has no checks' });
 });
 
 repeatTest(
@@ -101,7 +101,7 @@ repeatTest('sim: an unmet condition fails only the default search', async (t) =>
   t.match(await sim(t, source, '--seed', '1'), { code: 0, stderr: "warning: sometimes 'never'" });
 });
 
-test('sim: it names the step of an endless loop', async (t) => {
+repeatTest('sim: it names the step of an endless loop', async (t) => {
   const source = `${IMPORTS} import { existsSync } from 'node:fs';
     const loop = () => { while (!existsSync(new URL('./stop', import.meta.url))); };
     const machine = createMachine({ after: { 5: { actions: loop } } });

@@ -1,6 +1,13 @@
 /** `conclave sim NEW --from OLD`, on the edits that `deploys.system.test.ts` makes on threads. */
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { t as file, type Test } from 'tap';
+import { loadModule } from '../../../src/runtime/loader/load.js';
+import { requireSystem } from '../../../src/services/system/load.js';
+import { runSeed } from '../../../src/tools/cli/run-seed.js';
+import { SeedTotals } from '../../../src/tools/cli/seed-runs.js';
+import { searchOf, summaryOf } from '../../../src/tools/cli/sim-system.js';
+import { deployScenario } from '../../../src/tools/system-sim/deploy-scenario.js';
 import { firstOrRest, repeatTest, scaledTest, test } from '../../repeats.js';
 import { bookingModule, EDITS, NEW_FIELD } from '../../services/system/booking.js';
 import { conclaveHere } from '../cli/in-process.js';
@@ -18,10 +25,26 @@ function deployOf(t: Test, from: string, to: string) {
   return (...more: string[]) => conclaveHere([...words, ...more]);
 }
 
-async function search(t: Test, from: string, to: string) {
+async function reportOf(t: Test, from: string, to: string) {
   const { code, stdout } = await deployOf(t, from, to)('--seeds', '1..100', '--json');
-  const { failures, deploys, warnings, shrunk } = JSON.parse(stdout);
-  return { code, failure: failures[0], deploys, warnings, shrunk };
+  return { code, ...JSON.parse(stdout) };
+}
+
+/** Runs the same seeds in this thread until one fails, and does not shrink the failure. */
+async function search(t: Test, from: string, to: string) {
+  const load = async (source: string) => {
+    const path = join(projectWith(t, { 'a.mjs': IMPORTS + source }), 'a.mjs');
+    return requireSystem(await loadModule(pathToFileURL(path).href));
+  };
+  const system = await load(to);
+  const scenario = deployScenario(system, await load(from));
+  const totals = new SeedTotals();
+  for (let seed = 1; seed <= 100; seed++) {
+    const { result } = runSeed({ scenario: 'a', seed, nodes: 1, durationMicros: 0 }, scenario);
+    if (result.failure !== undefined) return { passes: false, failure: result.failure };
+    totals.add(result);
+  }
+  return { passes: true, ...summaryOf(searchOf(system), totals.counters(), { hasFailed: false }) };
 }
 
 for (const edit of firstOrRest(EDITS.filter((it) => it.forward))) {
@@ -31,13 +54,13 @@ for (const edit of firstOrRest(EDITS.filter((it) => it.forward))) {
       const { forward, back } = edit;
       const first = bookingModule();
       const migrating = bookingModule(edit, forward?.remedy);
-      const refused = await search(t, first, bookingModule(edit));
-      t.match(refused, { code: 1, failure: { invariant: 'deploy', detail: forward?.error } });
+      const refused = await reportOf(t, first, bookingModule(edit));
+      t.match(refused, { code: 1, failures: [{ invariant: 'deploy', detail: forward?.error }] });
       t.ok(refused.shrunk.operations <= 1, 'one request is enough');
-      t.match(await search(t, first, migrating), { code: 0 });
+      t.match(await search(t, first, migrating), { passes: true });
       if (back === undefined) return;
-      t.match(await search(t, migrating, first), { code: 1, failure: { detail: back.error } });
-      t.match(await search(t, migrating, bookingModule(undefined, back.remedy)), { code: 0 });
+      t.match(await search(t, migrating, first), { failure: { detail: back.error } });
+      t.match(await search(t, migrating, bookingModule(undefined, back.remedy)), { passes: true });
     },
   );
 }
@@ -49,7 +72,7 @@ test('sim --from: the edits that start anyway pass, and it lists the stored stat
     'states: {': 'states: { x: {},',
   };
   const edited = bookingModule({ name: 'several edits', replacements });
-  const { code, deploys } = await search(t, edited, bookingModule());
+  const { code, deploys } = await reportOf(t, edited, bookingModule());
   const states = ['open', 'waitlisted', 'held', 'paying', 'booked', 'cancelled'];
   t.same([code, deploys.count, deploys.neverFrom], [0, 100, ['x (booking)']]);
   t.same(deploys.from.toSorted(), states.map((it) => `${it} (booking)`).toSorted());
@@ -63,7 +86,7 @@ test('sim --from: it finds the NaN of a new field without a value, and replays i
   t.match([code, story], [1, String]);
   const replay = `${/^Replay: .* --from .*? (--seed .*)/m.exec(stdout)?.[1]}`.split(' ');
   t.match(await run(...replay), { code: 1, stdout: story });
-  t.same(await search(t, bookingModule(), fixed).then((it) => [it.code, it.warnings]), [0, []]);
+  t.match(await search(t, bookingModule(), fixed), { passes: true, warnings: [] });
 });
 
 const paying = (read: string) => `
@@ -81,12 +104,12 @@ export default defineSystem({
 
 test('sim --from: the fixed module continues with the outcome whose step threw', async (t) => {
   const result = await search(t, paying('event.output.body.id'), paying('event.output.id'));
-  t.same([result.code, result.warnings], [0, []]);
+  t.match(result, { passes: true, warnings: [] });
   const dropped = paying('0').replace("id: 'charge'", "id: 'pay'").replace('{ charge:', '{ pay:');
   const migrate = 'migrate: ({ value, context }) => ({ value, context, inputs: { pay: null } })';
   const migrating = dropped.replace('persist: true', `persist: true, ${migrate}`);
-  const { failure } = await search(t, paying('event.output.body.id'), migrating);
-  t.match(failure, { invariant: 'deploy', detail: /'charge' has an outcome/ });
+  const failure = { invariant: 'deploy', detail: /'charge' has an outcome/ };
+  t.match(await search(t, paying('event.output.body.id'), migrating), { failure });
 });
 
 /** The sender sends ten numbers, each under the field name of its version. */
@@ -110,7 +133,7 @@ const ALL_ARRIVE = 'eventually: ({ sink }) => sink.context.sum === 10';
 test('sim --from: messages in flight reach the new code, unless faults may lose them', async (t) => {
   const first = pipeline('euros', '');
   t.match(await search(t, first, pipeline('euros', ALL_ARRIVE)), {
-    code: 0,
+    passes: true,
     deploys: { count: 100 },
   });
   const invariant = "invariant: ({ sink }) => sink.context.sum >= 0 || 'an old message'";
@@ -133,7 +156,7 @@ repeatTest(
       `memory: () => ({ old: 0, added: 1 }),
      invariant: (_, { memory }) => memory.old > 0 && memory.added === 1`,
     );
-    t.match(await search(t, first, second), { code: 0 });
+    t.match(await search(t, first, second), { passes: true });
   },
 );
 
@@ -147,9 +170,8 @@ test('sim --from: a named actor migrates once, whatever crashes, and no stored a
     });`;
   const migrate = 'migrate: ({ value, context }) => ({ value, context: { n: 100 * context.n } })';
   const second = wallet('2', 'added', migrate, 'wallet.context.n === 100');
-  t.match(await search(t, wallet('1', 'volatile'), second), { code: 0, warnings: [] });
+  t.match(await search(t, wallet('1', 'volatile'), second), { passes: true, warnings: [] });
   t.match(await search(t, wallet('1', 'removed'), second), {
-    code: 1,
     failure: { invariant: 'deploy', detail: /'removed': the module has no such persistent actor/ },
   });
   t.match(await search(t, second, wallet('1', 'added')), { failure: { detail: /version '2'/ } });

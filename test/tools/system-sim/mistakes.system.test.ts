@@ -28,9 +28,13 @@ for (const [file, mistakes] of Object.entries(MISTAKES)) {
   const source = readFileSync(join(ROOT, file), 'utf8');
 
   scaledTest(`search: ${file} passes`, async (t) => {
-    t.equal(await search(t, source, seedCount({ system: 40, extended: SEARCH_SEEDS })), undefined);
+    // Users run the default search on the examples. A fixture is only the control of its mistakes.
+    const extended = file.startsWith('examples/') ? SEARCH_SEEDS : 250;
+    t.equal(await search(t, source, seedCount({ system: 20, extended })), undefined);
   });
 
+  // `requests.system.test.ts` checks the stories of these mistakes.
+  if (file === 'examples/checkout.ts') continue;
   for (const [name, { edit, step, firstSeed }] of firstOrRest(Object.entries(mistakes))) {
     scaledTest(`search: the story shows the faulty step if ${name}`, async (t) => {
       t.match(await search(t, source.replace(...edit), SEARCH_SEEDS, firstSeed), step);

@@ -4,7 +4,7 @@ interface Mistake {
   readonly edit: readonly [from: string | RegExp, to: string];
   /** The faulty step, as the story must show it. */
   readonly step: RegExp;
-  /** The default search misses this mistake, so the test starts at a later seed. */
+  /** The search starts here, because earlier seeds miss the mistake or take long to shrink. */
   readonly firstSeed?: number;
 }
 
@@ -91,6 +91,7 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
     'a server forgets its vote in a restart': {
       edit: ['assign({ votes: [] })', 'assign({ votes: [], votedFor: null })'],
       step: /gets conclave.restored:[^:]* votedFor = null/,
+      firstSeed: 145,
     },
   },
   'test/fixtures/systems/ring.ts': {

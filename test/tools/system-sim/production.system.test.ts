@@ -1,12 +1,17 @@
+// biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 /** The verdict of `conclave sim` agrees with the module's behavior under `startSystem`. */
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
+import { senderOf } from '../../../src/services/system/index.js';
+import { firstOrRest, repeatTest, scaledTest, test } from '../../repeats.js';
 import { conclaveHere } from '../cli/in-process.js';
 import { projectWith } from '../cli/user-project.js';
+import { explored } from './exhaustive/explored.js';
+import { actorOf, search, x } from './runs.js';
 
 file.setTimeout(300_000);
 
@@ -34,6 +39,12 @@ async function sim(t: Test, source: string, ...words: string[]) {
   };
 }
 
+/** Returns the failure of the exhaustive search and that of the seeds, without the command. */
+function failuresOf(config: object): (string | undefined)[] {
+  const system = { ...config, lossy: false, faults: { crash: true, delay: true } };
+  return [explored(system, { budget: 1 }).failure, search(system, { seeds: 20 }).failures[0]];
+}
+
 const machineWith = (body: string) => `const order = setup({ actions: { mail: () => { ${body} } } })
   .createMachine({ id: 'order', initial: 'open', states: { open: { on: { pay: 'paid' } }, paid: { entry: 'mail' } } });`;
 const systemWith = (body: string, more = '') => `${machineWith(body)}
@@ -43,51 +54,57 @@ const workflowWith = (body: string, more = '') => `${machineWith(body)}
   export const workload = ({ client }) => void client().create('order', '1').send('order', '1', { type: 'pay' });`;
 const WRITE = "writeFileSync(out, 'paid');";
 
-test('sim: an action does no real I/O, even if it catches the error or waits first', async (t) => {
-  let connections = 0;
-  const server = createServer((socket) => {
-    connections++;
-    socket.destroy();
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => void server.close());
-  const { port } = server.address() as AddressInfo;
-  const deeds = {
-    [`void Promise.resolve().then(() => fetch('http://127.0.0.1:${port}/')).catch(() => {});`]:
-      'opens a connection',
-    [`connect(${port}, '127.0.0.1').on('error', () => {});`]: 'opens a connection',
-    "execFileSync(process.execPath, ['--version']);": 'starts a process',
-    [`try { ${WRITE} } catch {}`]: 'changes a file',
-    "void fs.promises.open(out, 'a').catch(() => {});": 'changes a file',
-    "new Worker('', { eval: true });": 'starts a thread',
-  };
-  for (const [body, deed] of Object.entries(deeds)) {
-    const { code, all, written } = await sim(t, systemWith(body), ...FEW);
-    t.same([code, written], [1, []], body);
-    t.match(all, new RegExp(`the action 'mail' ${deed}.*stubs: \\{ 'mail'`, 's'));
-  }
-  const atStart = systemWith(WRITE).replace("initial: 'open'", "initial: 'paid'");
-  const { code, written } = await sim(t, atStart, '--exhaustive');
-  t.same([code, written, connections], [1, [], 0]);
-});
+scaledTest(
+  'sim: an action does no real I/O, even if it catches the error or waits first',
+  async (t) => {
+    let connections = 0;
+    const server = createServer((socket) => {
+      connections++;
+      socket.destroy();
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    t.teardown(() => void server.close());
+    const { port } = server.address() as AddressInfo;
+    const deeds = {
+      [`void Promise.resolve().then(() => fetch('http://127.0.0.1:${port}/')).catch(() => {});`]:
+        'opens a connection',
+      [`connect(${port}, '127.0.0.1').on('error', () => {});`]: 'opens a connection',
+      "execFileSync(process.execPath, ['--version']);": 'starts a process',
+      [`try { ${WRITE} } catch {}`]: 'changes a file',
+      "void fs.promises.open(out, 'a').catch(() => {});": 'changes a file',
+      "new Worker('', { eval: true });": 'starts a thread',
+    };
+    for (const [body, deed] of firstOrRest(Object.entries(deeds))) {
+      const { code, all, written } = await sim(t, systemWith(body), ...FEW);
+      t.same([code, written], [1, []], body);
+      t.match(all, new RegExp(`the action 'mail' ${deed}.*stubs: \\{ 'mail'`, 's'));
+    }
+    const atStart = systemWith(WRITE).replace("initial: 'open'", "initial: 'paid'");
+    const { code, written } = await sim(t, atStart, '--exhaustive');
+    t.same([code, written, connections], [1, [], 0]);
+  },
+);
 
-test('sim: an action cannot write to a stream or a session that the module has opened', async (t) => {
-  let requests = 0;
-  const server = createHttp2Server(() => void requests++);
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => void server.close());
-  const { port } = server.address() as AddressInfo;
-  const opened = {
-    [`const it = http2.connect('http://127.0.0.1:${port}').on('error', () => {});`]:
-      'it.request();',
-    'const it = fs.createWriteStream(out);': "it.write('paid');",
-  };
-  for (const [head, body] of Object.entries(opened)) {
-    const ended = await sim(t, head + systemWith(body), ...FEW);
-    t.match(ended, { code: 1, all: /the action 'mail' (changes a file|writes to a connection)/ });
-  }
-  t.equal(requests, 0);
-});
+repeatTest(
+  'sim: an action cannot write to a stream or a session that the module has opened',
+  async (t) => {
+    let requests = 0;
+    const server = createHttp2Server(() => void requests++);
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    t.teardown(() => void server.close());
+    const { port } = server.address() as AddressInfo;
+    const opened = {
+      [`const it = http2.connect('http://127.0.0.1:${port}').on('error', () => {});`]:
+        'it.request();',
+      'const it = fs.createWriteStream(out);': "it.write('paid');",
+    };
+    for (const [head, body] of Object.entries(opened)) {
+      const ended = await sim(t, head + systemWith(body), ...FEW);
+      t.match(ended, { code: 1, all: /the action 'mail' (changes a file|writes to a connection)/ });
+    }
+    t.equal(requests, 0);
+  },
+);
 
 test('sim: an action may print and read, and a stub replaces an action by its name', async (t) => {
   const reading = "console.log('paid'); fs.readFileSync(new URL(import.meta.url));";
@@ -99,7 +116,7 @@ test('sim: an action may print and read, and a stub replaces an action by its na
   }
 });
 
-test('sim: durable statecharts and state machines do no real I/O either', async (t) => {
+repeatTest('sim: durable statecharts and state machines do no real I/O either', async (t) => {
   const durable = await sim(t, workflowWith(WRITE), ...FEW);
   t.same([durable.code, durable.written], [1, []]);
   t.match(durable.all, /the action 'mail' changes a file/);
@@ -115,24 +132,26 @@ test('sim: durable statecharts and state machines do no real I/O either', async 
   t.equal(printing.code, 0, printing.all);
 });
 
-test('sim: a step that depends on a variable of the module fails the search', async (t) => {
+scaledTest('sim: a step that depends on a variable of the module fails the search', async (t) => {
   const source = (charge: string) => `const seen = new Set();
     const guard = ({ event }) => !seen.has(event.id);
     const see = ({ event }) => seen.add(event.id);
     const machine = createMachine({ context: { ids: [] }, on: { charge: ${charge} } });
     export default defineSystem({ actors: { bank: { machine, persist: true } }, requests: { bank: [{ type: 'charge', id: 1 }] } });`;
   const branch = 'if (guard(it)) { see(it); it.enqueue.assign({ ids: [1] }); }';
-  for (const [charge, words] of [
+  for (const [charge, words] of firstOrRest([
     ['{ guard, actions: [see, assign({ ids: () => [Date.now()] })] }', ['--exhaustive']],
     [`{ actions: enqueueActions((it) => { ${branch} }) }`, ['--exhaustive']],
     ['{ guard, actions: [see, ({ context }) => context.ids.push(1)] }', FEW],
-  ] as const) {
+  ] as const)) {
     t.match(await sim(t, source(charge), ...words), { code: 1, all: /took other transitions/ });
   }
 });
 
-test('sim: ids from a pool of random bytes neither fail a system nor hide its bug', async (t) => {
-  const source = (limit: number) => `let pool = [];
+repeatTest(
+  'sim: ids from a pool of random bytes neither fail a system nor hide its bug',
+  async (t) => {
+    const source = (limit: number) => `let pool = [];
     const id = () => (pool.length > 0 ? pool : (pool = [...crypto.getRandomValues(new Uint32Array(97))])).pop();
     const machine = createMachine({ context: { ids: [] }, on: { add: { actions: assign({ ids: ({ context }) => [...context.ids, id()] }) } } });
     export default defineSystem({
@@ -140,28 +159,28 @@ test('sim: ids from a pool of random bytes neither fail a system nor hide its bu
       requests: { a: [{ send: 'add', times: 2 }] },
       invariant: ({ a }) => a.context.ids.length <= ${limit} || 'too many ids',
     });`;
-  t.match(await sim(t, source(2), ...FEW), { code: 0 });
-  const broken = await sim(t, source(1), ...FEW);
-  t.match(broken, { code: 1, all: /too many ids/ });
-  t.notMatch(broken.all, /determinis/);
-});
+    t.match(await sim(t, source(2), ...FEW), { code: 0 });
+    const broken = await sim(t, source(1), ...FEW);
+    t.match(broken, { code: 1, all: /too many ids/ });
+    t.notMatch(broken.all, /determinis/);
+  },
+);
 
 test('sim: a request is a send and an ask, unless it says which', async (t) => {
-  const source = (fields: string) => `
-    const hold = assign(({ context, event }) => ({ n: context.n + 1, held: { ...context.held, [senderOf(event)]: true } }));
-    const machine = createMachine({ context: { n: 0, held: {} }, on: { hold: { actions: hold } } });
-    export default defineSystem({
-      actors: { stock: { machine } },
-      requests: { stock: [1, 2].map(() => ({ send: 'hold', times: 1, ${fields} })) },
-      invariant: ({ stock: { context } }) => Object.keys(context.held).length === context.n || 'a hold is lost',
-    });`;
-  for (const words of [['--exhaustive'], FEW]) {
-    t.match(await sim(t, source(''), ...words), { code: 1, all: /a hold is lost/ });
-    t.match(await sim(t, source("as: 'ask'"), ...words), { code: 0 });
-  }
+  const hold = x.assign(({ context, event }: any) => {
+    return { n: context.n + 1, held: { ...context.held, [`${senderOf(event)}`]: true } };
+  });
+  const config = (fields: object) => ({
+    actors: { stock: actorOf({ context: { n: 0, held: {} }, on: { hold: { actions: hold } } }) },
+    requests: { stock: [1, 2].map(() => ({ send: 'hold', times: 1, ...fields })) },
+    invariant: ({ stock: { context } }: any) =>
+      Object.keys(context.held).length === context.n || 'a hold is lost',
+  });
+  t.match(failuresOf(config({})), [/a hold is lost/, /a hold is lost/]);
+  t.same(failuresOf(config({ as: 'ask' })), [undefined, undefined]);
 });
 
-test('sim: a repeatable ask whose sender is stored limits the verdict', async (t) => {
+repeatTest('sim: a repeatable ask whose sender is stored limits the verdict', async (t) => {
   const source = (
     action: string,
   ) => `const machine = createMachine({ context: {}, on: { hold: { actions: ${action} } } });
@@ -178,28 +197,24 @@ test('sim: a repeatable ask whose sender is stored limits the verdict', async (t
 });
 
 test('sim: a request with create: false creates no member', async (t) => {
-  const source = (fields: string) => `
-    const machine = createMachine({ context: { items: 0 }, on: { add: { actions: assign({ items: 1 }) }, pay: {} } });
-    export default defineSystem({
-      families: { order: { machine, persist: true } },
-      requests: { order: { keys: ['A'], events: ['add', { send: 'pay', ${fields} }] } },
-      invariant: (_, { families }) => [...families.order.values()].every((it) => it.context.items > 0),
-    });`;
-  t.match(await sim(t, source(''), '--exhaustive'), { code: 1 });
-  for (const words of [['--exhaustive'], FEW]) {
-    t.match(await sim(t, source('create: false'), ...words), { code: 0 });
-  }
+  const on = { add: { actions: x.assign({ items: 1 }) }, pay: {} };
+  const config = (fields: object) => ({
+    families: { order: actorOf({ context: { items: 0 }, on }, { persist: true }) },
+    requests: { order: { keys: ['A'], events: ['add', { send: 'pay', ...fields }] } },
+    invariant: (_: unknown, { families }: any) =>
+      [...families.order.values()].every((it) => it.context.items > 0),
+  });
+  t.match(failuresOf(config({})), [/^invariant/, /^invariant/]);
+  t.same(failuresOf(config({ create: false })), [undefined, undefined]);
 });
 
 test('sim: only true meets eventually, and the failure has the result', async (t) => {
-  const source = `const machine = createMachine({ context: {} });
-    export default defineSystem({ actors: { a: { machine } }, eventually: ({ a }) => a.context.paidAt });`;
-  for (const words of [['--exhaustive'], FEW]) {
-    t.match(await sim(t, source, ...words), { code: 1, all: /eventually returned undefined/ });
-  }
+  const actors = { a: actorOf({ context: {} }) };
+  const failure = /eventually returned undefined/;
+  t.match(failuresOf({ actors, eventually: ({ a }: any) => a.context.paidAt }), [failure, failure]);
 });
 
-test('sim --from: a request that is listed twice keeps both limits', async (t) => {
+repeatTest('sim --from: a request that is listed twice keeps both limits', async (t) => {
   const source = `const book = { actions: assign({ n: ({ context }) => context.n + 1 }) };
     export default defineSystem({
       actors: { seats: { machine: createMachine({ context: { n: 0 }, on: { book } }), persist: true } },

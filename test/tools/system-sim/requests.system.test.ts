@@ -88,31 +88,35 @@ test('requests: removing one leaves the faults of the others in place', async (t
   t.ok(compared >= 10);
 });
 
-test('requests: a crash after a reply is not reported as the loss of that reply', async (t) => {
-  const on = { add: { actions: [count('n'), x.sendTo(sender, { type: 'added' })] } };
-  const found = explained(
-    {
-      actors: { a: actorOf({ context: { n: 0 }, on }) },
-      requests: { a: ['add'] },
-      faults: { ...NONE, crash: true },
-      invariant: ({ a }: any, { memory }: any) => {
-        memory.highest = Math.max(memory.highest ?? 0, a.context.n);
-        return a.context.n > 0 || memory.highest < 2;
+repeatTest(
+  'requests: a crash after a reply is not reported as the loss of that reply',
+  async (t) => {
+    const on = { add: { actions: [count('n'), x.sendTo(sender, { type: 'added' })] } };
+    const found = explained(
+      {
+        actors: { a: actorOf({ context: { n: 0 }, on }) },
+        requests: { a: ['add'] },
+        faults: { ...NONE, crash: true },
+        invariant: ({ a }: any, { memory }: any) => {
+          memory.highest = Math.max(memory.highest ?? 0, a.context.n);
+          return a.context.n > 0 || memory.highest < 2;
+        },
       },
-    },
-    2,
-  );
-  t.equal(found.length, 2);
-  for (const { text } of found) t.notMatch(text, /could send added to application#1/);
-});
+      2,
+    );
+    t.equal(found.length, 2);
+    for (const { text } of found) t.notMatch(text, /could send added to application#1/);
+  },
+);
 
-for (const [name, { edit }] of firstOrRest(CHECKOUT_MISTAKES)) {
-  scaledTest(`checkout: the story has at most 25 steps, and replays, if ${name}`, async (t) => {
+for (const [name, { edit, step }] of firstOrRest(CHECKOUT_MISTAKES)) {
+  scaledTest(`checkout: a short story has the faulty step, and replays, if ${name}`, async (t) => {
     const file = fileWith(t, read('examples/checkout.ts').replace(...edit));
     const found = await conclaveHere(['sim', file, '--no-exhaustive']);
     t.match(found, { code: 1, stdout: /^Shrunk from .* to \d faults? and \d requests? /m });
     t.ok(Number(/\(\d+ of (\d+) steps\)/.exec(found.stdout)?.[1]) <= 25);
     const [, story, words = ''] = /^( *ms .*)^Replay: .*? (--seed .*?)$/ms.exec(found.stdout) ?? [];
+    t.match(story?.replace(/[\s|]+/g, ' '), step);
     t.match(await conclaveHere(['sim', file, ...words.split(' ')]), { code: 1, stdout: story });
   });
 }

@@ -60,7 +60,7 @@ test('exhaustive: a finding that the seeds miss fails the command, and its path 
   t.match(await sim('--path', 'm0.1.7'), { code: 2, stderr: /does not fit.*without --path/ });
 });
 
-test("exhaustive: the playground's search on each save runs only the seeds", async (t) => {
+repeatTest("exhaustive: the playground's search on each save runs only the seeds", async (t) => {
   const { file } = simOf(t, race("invariant: ({ a }) => !a.matches('c') || 'c won'"));
   const search = new BackgroundSearch(file, { note() {} } as unknown as Output);
   t.teardown(() => search.stop());

@@ -10,7 +10,7 @@ import { Nodes } from '../../../../src/tools/system-sim/exhaustive/nodes.js';
 import { Roster } from '../../../../src/tools/system-sim/exhaustive/roster.js';
 import { JUMP_MICROS } from '../../../../src/tools/system-sim/exhaustive/state.js';
 import { Transitions } from '../../../../src/tools/system-sim/exhaustive/transitions.js';
-import { HAS_REPEATS, scaledTest, seedsFrom, test } from '../../../repeats.js';
+import { firstOrRest, HAS_REPEATS, scaledTest, seedsFrom, test } from '../../../repeats.js';
 import { rotation } from '../../../rotation.js';
 import {
   FAULT_FIELDS,
@@ -306,8 +306,8 @@ const INJECTED_BUGS: Record<string, InjectedBug> = {
   },
 };
 
-for (const [name, bug] of Object.entries(INJECTED_BUGS)) {
-  test(`generated systems: the comparison fails if ${name}`, async (t) => {
+for (const [name, bug] of firstOrRest(Object.entries(INJECTED_BUGS))) {
+  scaledTest(`generated systems: the comparison fails if ${name}`, async (t) => {
     const { seed, feature, finding = 'only the naive search found' } = bug;
     const lossy = feature ? generateWith(feature, seed) : generateBlueprint(seed);
     const blueprint = bug.hasReliableLinks ? withReliableLinks(lossy, seed) : lossy;

@@ -80,12 +80,15 @@ test('goals: the correct lease raises no alarm', async (t) => {
   t.has(result, { end: 'finished', unconfirmed: 0, model: { isTimed: true } });
 });
 
-test('goals: the default budget finishes the checkout, in which both orders pay', async (t) => {
-  const conditions = ['both orders are paid', 'paid after a decline'];
-  const result = explore(await loadSystem(t, CHECKOUT), { conditions });
-  t.has(result, { end: 'finished', unconfirmed: 0, triedRecovery: 'all' });
-  t.same(result.reached.toSorted(), conditions);
-});
+repeatTest(
+  'goals: the default budget finishes the checkout, in which both orders pay',
+  async (t) => {
+    const conditions = ['both orders are paid', 'paid after a decline'];
+    const result = explore(await loadSystem(t, CHECKOUT), { conditions });
+    t.has(result, { end: 'finished', unconfirmed: 0, triedRecovery: 'all' });
+    t.same(result.reached.toSorted(), conditions);
+  },
+);
 
 test("goals: with the order's id as its key, no payment follows a decline", async (t) => {
   const system = await loadSystem(t, CHECKOUT, [/\(idempotencyKey\b/g, '(actor']);
@@ -94,7 +97,7 @@ test("goals: with the order's id as its key, no payment follows a decline", asyn
   t.has(result, { end: 'finished', unconfirmed: 0, reached: [] });
 });
 
-test("goals: Lamport's mutual exclusion finishes for clocks up to 6", async (t) => {
+repeatTest("goals: Lamport's mutual exclusion finishes for clocks up to 6", async (t) => {
   const result = explore(await loadSystem(t, MUTEX), { budget: 5 });
   t.has(result, { end: 'finished', unconfirmed: 0, hasWithin: true, sampled: [] });
 });

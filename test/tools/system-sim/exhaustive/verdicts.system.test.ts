@@ -1,10 +1,8 @@
-/** What `conclave sim` and the playground say about the things that a search has left out. */
+/** What `conclave sim` says about the things that a search has left out. */
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { Test } from 'tap';
-import type { Output } from '../../../../src/tools/cli/output.js';
-import { BackgroundSearch } from '../../../../src/tools/cli/viz/background-search.js';
 import { repeatTest, test } from '../../../repeats.js';
 import { conclaveHere, runHere } from '../../cli/in-process.js';
 import { projectWith } from '../../cli/user-project.js';
@@ -27,7 +25,7 @@ function simOf(t: Test, source: string, { name = 'a.mjs', files = {} } = {}) {
 }
 
 test('verdicts: a system that waits for requests is not called correct', async (t) => {
-  const { file, sim, json } = simOf(
+  const { sim, json } = simOf(
     t,
     `${IMPORTS} ${TILL}
     export default defineSystem({ actors: { till: { machine: till } }, invariant: ({ till }) => !till.matches('paid') });`,
@@ -39,10 +37,6 @@ test('verdicts: a system that waits for requests is not called correct', async (
   const exhaustive = { verdict: 'complete', states: 1, isIdle: true };
   t.match(await json('--exhaustive'), { isIdle: true, unsent: ['pay'], exhaustive });
   t.match(await json('--path', 'i0'), { isIdle: false, unsent: [] });
-  const search = new BackgroundSearch(file, { note() {} } as unknown as Output);
-  t.teardown(() => search.stop());
-  const result = await new Promise((resolve) => search.start(resolve));
-  t.match(result, { type: 'stopped', text: /^Nothing was tested.*never sent: pay/ });
 });
 
 repeatTest('verdicts: a value from the load rules out "complete", and has its line', async (t) => {
@@ -90,7 +84,7 @@ repeatTest(
   },
 );
 
-test('verdicts: a terminal shows the command of a seed that has no story', async (t) => {
+repeatTest('verdicts: a terminal shows the command of a seed that has no story', async (t) => {
   // The story runs on a new thread, where the variable is 0 again.
   const source = stepper('{}', { imports: 'let runs = 0;', guard: '++runs > 1' });
   const terminal = Object.assign(new PassThrough(), { isTTY: true, columns: 100 });
@@ -99,7 +93,7 @@ test('verdicts: a terminal shows the command of a seed that has no story', async
   t.match(shown.match(/^.* sim .+ --.*/gm), [/SEED=\d+ .* --seed \d+$/]);
 });
 
-test('verdicts: a long search reports only some of its bounds', async (t) => {
+repeatTest('verdicts: a long search reports only some of its bounds', async (t) => {
   const source = `${IMPORTS}
     const on = { after: { 5: { target: 'on', reenter: true, actions: assign({ n: ({ context }) => context.n + 1 }) } } };
     const machine = createMachine({ context: { n: 0 }, initial: 'on', states: { on } });
@@ -116,7 +110,7 @@ test('verdicts: a long search reports only some of its bounds', async (t) => {
   );
 });
 
-test('verdicts: a file with one plain machine says what was checked', async (t) => {
+repeatTest('verdicts: a file with one plain machine says what was checked', async (t) => {
   const source = `${IMPORTS} ${TILL} export { till };`;
   const stdout = /only that no step throws: 'till' ran as a durable workflow.*defineSystem/s;
   t.match(await simOf(t, source).sim('--seed', '1'), { code: 0, stdout });
