@@ -4,6 +4,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import { pack } from '../../src/tools/cli/init-pack.js';
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const QUICKLY = ['--prefer-offline', '--no-audit', '--no-fund'];
@@ -56,6 +57,13 @@ export async function installClone(clone: string): Promise<Installation> {
 export async function installTarball(clone: string, project: string): Promise<Installation> {
   const printed = await run(clone, 'npm', 'pack', '--silent');
   return await installPackage(join(clone, printed.trim().split('\n').at(-1) as string), project);
+}
+
+/** Packs as `conclave init` does, which is several times faster than `npm pack`. */
+export async function installOwnTarball(root: string, project: string): Promise<Installation> {
+  const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  writeFileSync(`${project}.tgz`, await pack(root, files));
+  return await installPackage(`${project}.tgz`, project);
 }
 
 /** Copies the package's manifest and its built files. */

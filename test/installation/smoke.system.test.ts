@@ -18,11 +18,10 @@ import { firstOrAll, HAS_REPEATS, HAS_SAMPLE, repeatTest, scaledTest, test } fro
 import { fingerprint } from '../runtime/storage/file-faults.js';
 import {
   commitWorkingTree,
-  copyInstallation,
   type Installation,
   installClone,
   installGitUrl,
-  installTarball,
+  installOwnTarball,
   ROOT,
   run,
 } from './forms.js';
@@ -40,7 +39,6 @@ const [clone, tarball, git] = [
   join(temporary, 'git'),
 ];
 file.teardown(() => rmSync(temporary, { recursive: true, force: true }));
-await commitWorkingTree(clone);
 
 async function useCommandsAndLibrary(t: Test, { project, entry }: Installation): Promise<void> {
   await useCommands(t, entry, join(project, 'commands'));
@@ -53,6 +51,8 @@ async function useCommandsAndLibrary(t: Test, { project, entry }: Installation):
 
 // Each of these two forms builds the project again. Without them, the tarball has the tested build.
 if (HAS_REPEATS) {
+  await commitWorkingTree(clone);
+
   scaledTest('a clone works after npm ci', { timeout: 0 }, async (t) => {
     const installation = await installClone(clone);
     await useCommandsAndLibrary(t, installation);
@@ -62,17 +62,18 @@ if (HAS_REPEATS) {
   scaledTest('a git URL works', { timeout: 0 }, async (t) => {
     await useCommandsAndLibrary(t, await installGitUrl(clone, git));
   });
-} else copyInstallation(clone);
+}
 
 scaledTest('a tarball works', { timeout: 0 }, async (t) => {
-  const installation = await installTarball(clone, tarball);
+  const installation = await installOwnTarball(HAS_REPEATS ? clone : ROOT, tarball);
   if (HAS_SAMPLE) await useCommandsAndLibrary(t, installation);
   if (!HAS_REPEATS) return;
   await useTools(t, installation.entry, join(tarball, 'tools'));
   await t.resolves(run(tarball, installation.entry, 'demo'));
 });
 
-// So the tools and the projects of `init` need tests in only one of the two forms.
+// So the tools and the projects of `init` need tests in only one of the two forms. npm packs the
+// git URL, so this also shows that the tarball has the files that `npm pack` selects.
 repeatTest('a git URL and a tarball install the same files', async (t) => {
   const filesIn = (project: string) => fingerprint(join(project, 'node_modules/conclave'));
   t.same(filesIn(git), filesIn(tarball));
