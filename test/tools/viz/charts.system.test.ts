@@ -1,23 +1,21 @@
 /** The three overviews and a user's own chart, as a new user meets them at 1280×720. */
 import { join } from 'node:path';
-import type { Browser, Page } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
 import { ActorSystem, visualize, writeTrace } from '../../../src/entry/lazy.js';
 import { type ChartModel, chartModel } from '../../../src/tools/charts/index.js';
 import { repeatTest, test } from '../../repeats.js';
 import { machineOf, SHAPES } from '../charts/large-machines.js';
 import { large, MARKUP, player } from '../charts/sample-machines.js';
-import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
+import { inChromium, PAGE, sharedBrowser, waitUntil } from './chromium.js';
 import { advance, advanceUntil, caption, click, clickInMenu, isInView } from './controls.js';
 
 const TEXT_PIXELS_MIN = 11;
 
-let browser: Promise<Browser> | undefined;
+const openPage = sharedBrowser(tap);
 
 async function open(t: Test, address = PAGE): Promise<Page> {
-  browser ??= openBrowser(tap);
-  const page = await openPage(t, await browser, address);
-  t.teardown(() => page.close());
+  const page = await openPage(t, address);
   await page.setViewportSize({ width: 1280, height: 720 });
   return page;
 }
@@ -290,8 +288,10 @@ test("a user's actor has its chart, live and in a replay", inChromium, async (t)
   await live.locator('#cluster', { hasText: '1 actor is running' }).waitFor();
   system.endpoint('visitor').send({ to: 'door', kind: 'custom', payload: new Uint8Array() });
   await caption(live, 'door: closed → open (knocked “someone knocks”)');
+  await live.close();
   const later = await open(t, visualizer.address);
   await badge(later, 'open', 'door').waitFor();
+  await later.close();
   await finish();
 
   const replay = await open(t);

@@ -1,7 +1,7 @@
 /** Launches Debian's Chromium. The visualizer tests are skipped if it is not installed. */
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { type Browser, chromium, type Page } from 'playwright-core';
+import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import type { Test } from 'tap';
 
 /** The headless shell comes first, because it starts no user interface for each page. */
@@ -15,18 +15,17 @@ export const inChromium = { skip: chromiumPath === undefined && 'Chromium is not
 export const PAGE = new URL('../../../playground/index.html', import.meta.url).href;
 
 /** A browser that is closed when the test ends. */
-export async function openBrowser(t: Test): Promise<Browser> {
+export async function openBrowser(t: Test, ...flags: string[]): Promise<Browser> {
   const browser = await chromium.launch({
     executablePath: chromiumPath as string,
     // The page makes no external requests, and the sandbox needs privileges that containers lack.
-    args: ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run'],
+    args: ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', ...flags],
   });
   t.teardown(() => browser.close());
   return browser;
 }
 
-/** The page at that address, ready and standing still; what goes wrong on it fails the test. */
-export async function openPage(t: Test, browser: Browser, address = PAGE): Promise<Page> {
+async function newContext(browser: Browser): Promise<BrowserContext> {
   const context = await browser.newContext({
     viewport: { width: 1440, height: 900 },
     reducedMotion: 'reduce',
@@ -34,6 +33,37 @@ export async function openPage(t: Test, browser: Browser, address = PAGE): Promi
   });
   // Long before the whole file is given up, so that the page says what it was waiting for.
   context.setDefaultTimeout(200_000);
+  return context;
+}
+
+/** Opens the page, and waits until it is ready. An error on the page fails the test. */
+export async function openPage(t: Test, browser: Browser, address = PAGE): Promise<Page> {
+  return openIn(t, await newContext(browser), address);
+}
+
+/**
+ * Returns a function like `openPage` for the tests of a file. Its pages share a renderer process,
+ * which compiles the visualizer only once. Each starts with empty storage, and closes with its test.
+ */
+export function sharedBrowser(file: Test): (t: Test, address?: string) => Promise<Page> {
+  /** This page keeps the process alive. Like the visualizer, it has a `file:` URL. */
+  let anchor: Promise<Page> | undefined;
+  const openAnchor = async (): Promise<Page> => {
+    const context = await newContext(await openBrowser(file, '--process-per-site'));
+    const page = await context.newPage();
+    await page.goto(import.meta.url);
+    return page;
+  };
+  return async (t, address = PAGE) => {
+    anchor ??= openAnchor();
+    await (await anchor).evaluate('localStorage.clear()');
+    const page = await openIn(t, (await anchor).context(), address);
+    t.teardown(() => page.close());
+    return page;
+  };
+}
+
+async function openIn(t: Test, context: BrowserContext, address: string): Promise<Page> {
   const page = await context.newPage();
   page.on('pageerror', (error) => t.fail(`the page threw: ${error.message}`));
   page.on('console', (message) => {

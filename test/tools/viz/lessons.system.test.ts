@@ -1,21 +1,16 @@
 /** A beginner's path through the visualizer: the first story, the levels, and single messages. */
-import type { Browser, Page } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
 import { basics } from '../../../src/tools/viz/stories/basics.js';
 import { storiesOf } from '../../../src/tools/viz/stories/index.js';
 import { LEVELS } from '../../../src/tools/viz/stories/levels.js';
-import { firstOrAll, HAS_REPEATS, scaledTest, test } from '../../repeats.js';
-import { inChromium, openBrowser, openPage, PAGE, reload } from './chromium.js';
+import { firstOrAll, HAS_REPEATS, repeatTest, scaledTest, test } from '../../repeats.js';
+import { inChromium, PAGE, reload, sharedBrowser } from './chromium.js';
 import { advance, click, clickInMenu } from './controls.js';
 
 const ATTACHED = { state: 'attached' } as const;
 
-let browser: Promise<Browser> | undefined;
-
-async function open(t: Test, hash = ''): Promise<Page> {
-  browser ??= openBrowser(tap);
-  return openPage(t, await browser, PAGE + hash);
-}
+const open = sharedBrowser(tap);
 
 /** The steps of each level: a node or a button to click, or simulated milliseconds to wait. */
 const CLICKS: Readonly<Record<string, string>> = {
@@ -126,69 +121,76 @@ test('a first visit offers the first story, which leads to the next', inChromium
   t.equal(await page.getByText('New to Raft?').count(), 0, 'a second visit has no offer');
 });
 
-test('a reload, an undo and a closed lesson show what the user had', inChromium, async (t) => {
-  const page = await open(t);
-  const says = (selector: string, hasText: string) => page.locator(selector, { hasText }).waitFor();
-  const actions = () =>
-    page.evaluate<string[]>('conclave.player.session.actions.map((it) => it.action.request.type)');
-  await click(page, 'Shard migration');
-  await advance(page, 1000);
-  await says('.card.controller', 'configuration 2');
-  await click(page, 'Take the first lesson');
-  await page.click('#story-next');
-  await says('.story', 'part 2 of');
-  await reload(page);
-  await says('.story', 'part 2 of');
-  for (const key of ['Home', 'h']) await page.keyboard.press(key);
-  await page.click('#status button');
-  await page.click('#story-next');
-  await says('.story', 'part 3 of');
-  t.ok(await page.evaluate('conclave.story.isUnmodified'));
-  await click(page, 'Close the story');
-  t.same(await actions(), ['move'], 'the tab has begun its move');
-  await reload(page);
-  await advance(page, 1000);
-  await click(page, 'group 2 leaves');
-  await advance(page, 1000);
-  await click(page, 'group 1 leaves');
-  await advance(page, 1000);
-  await says('#status', 'group 1 leaves: refused: no group would be left');
-  await click(page, 'group 2 joins');
-  await advance(page, 1000);
-  await says('[data-do]', 'group 2 leaves');
-  await click(page, 'move a shard');
-  // This is the second click of a double click, after the toolbar has changed.
-  await page.locator('[data-do="write"]').dispatchEvent('click', { detail: 2 });
-  t.same((await actions()).slice(-2), ['join', 'move']);
-
-  await click(page, 'Raft roles');
-  const [trace] = await Promise.all([
-    page.waitForEvent('download'),
-    clickInMenu(page, 'Save trace'),
-  ]);
-  await page.click('.run-title');
-  await page.getByLabel('nodes', { exact: true }).fill('1');
-  await click(page, 'Start');
-  await page.keyboard.press('Space');
-  await says('#play', 'Play');
-  await reload(page);
-  t.match(await page.textContent('.run-title'), /· 1 node$/);
-  await page.setInputFiles('input[type="file"]', await trace.path());
-  await says('.run-title', '5 nodes');
-  await reload(page);
-  t.match(await page.textContent('.run-title'), /5 nodes/);
-
-  await click(page, 'Raft roles');
-  for (const name of ['kill the leader', 'split in two']) {
+repeatTest(
+  'a reload, an undo and a closed lesson show what the user had',
+  inChromium,
+  async (t) => {
+    const page = await open(t);
+    const says = (selector: string, hasText: string) =>
+      page.locator(selector, { hasText }).waitFor();
+    const actions = () =>
+      page.evaluate<string[]>(
+        'conclave.player.session.actions.map((it) => it.action.request.type)',
+      );
+    await click(page, 'Shard migration');
     await advance(page, 1000);
-    await click(page, name);
-  }
-  await advance(page, 2000);
-  await says('#now', 'leads term 3');
-});
+    await says('.card.controller', 'configuration 2');
+    await click(page, 'Take the first lesson');
+    await page.click('#story-next');
+    await says('.story', 'part 2 of');
+    await reload(page);
+    await says('.story', 'part 2 of');
+    for (const key of ['Home', 'h']) await page.keyboard.press(key);
+    await page.click('#status button');
+    await page.click('#story-next');
+    await says('.story', 'part 3 of');
+    t.ok(await page.evaluate('conclave.story.isUnmodified'));
+    await click(page, 'Close the story');
+    t.same(await actions(), ['move'], 'the tab has begun its move');
+    await reload(page);
+    await advance(page, 1000);
+    await click(page, 'group 2 leaves');
+    await advance(page, 1000);
+    await click(page, 'group 1 leaves');
+    await advance(page, 1000);
+    await says('#status', 'group 1 leaves: refused: no group would be left');
+    await click(page, 'group 2 joins');
+    await advance(page, 1000);
+    await says('[data-do]', 'group 2 leaves');
+    await click(page, 'move a shard');
+    // This is the second click of a double click, after the toolbar has changed.
+    await page.locator('[data-do="write"]').dispatchEvent('click', { detail: 2 });
+    t.same((await actions()).slice(-2), ['join', 'move']);
+
+    await click(page, 'Raft roles');
+    const [trace] = await Promise.all([
+      page.waitForEvent('download'),
+      clickInMenu(page, 'Save trace'),
+    ]);
+    await page.click('.run-title');
+    await page.getByLabel('nodes', { exact: true }).fill('1');
+    await click(page, 'Start');
+    await page.keyboard.press('Space');
+    await says('#play', 'Play');
+    await reload(page);
+    t.match(await page.textContent('.run-title'), /· 1 node$/);
+    await page.setInputFiles('input[type="file"]', await trace.path());
+    await says('.run-title', '5 nodes');
+    await reload(page);
+    t.match(await page.textContent('.run-title'), /5 nodes/);
+
+    await click(page, 'Raft roles');
+    for (const name of ['kill the leader', 'split in two']) {
+      await advance(page, 1000);
+      await click(page, name);
+    }
+    await advance(page, 2000);
+    await says('#now', 'leads term 3');
+  },
+);
 
 scaledTest('the last story leads to the levels, and clicks solve each', inChromium, async (t) => {
-  const page = await open(t, `#story=${storiesOf('Raft').at(-1)?.id}&part=99`);
+  const page = await open(t, `${PAGE}#story=${storiesOf('Raft').at(-1)?.id}&part=99`);
   await page.emulateMedia({ reducedMotion: 'no-preference' });
   await click(page, 'Find the bug');
   for (const { id, title, setup, answer } of firstOrAll(LEVELS)) {
@@ -206,7 +208,7 @@ scaledTest('the last story leads to the levels, and clicks solve each', inChromi
 });
 
 test('a level keeps its message faults through a link and an undo', inChromium, async (t) => {
-  const page = await open(t, '#level=two-leaders');
+  const page = await open(t, `${PAGE}#level=two-leaders`);
   const actions = () =>
     page.evaluate('conclave.player.session.actions.map((it) => it.action.type)');
   for (const key of 'ndnw') await page.keyboard.press(key);

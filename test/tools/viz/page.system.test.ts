@@ -1,24 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
-import type { Browser, Page } from 'playwright-core';
-import tap, { type Test, test } from 'tap';
+import type { Page } from 'playwright-core';
+import tap, { test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { electionViewLink } from '../../../src/tools/live/page-file.js';
 import { replayTrace } from '../../../src/tools/sim-api/index.js';
-import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
+import { inChromium, PAGE, sharedBrowser, waitUntil } from './chromium.js';
 import { clickInMenu, jumpTo } from './controls.js';
 
 const nodeNamed = (actor: string) => `.node[data-actor="${actor}"]`;
 
-/** One for all tests of this file. */
-let browser: Promise<Browser> | undefined;
-
-async function open(t: Test, address = PAGE): Promise<Page> {
-  browser ??= openBrowser(tap);
-  const page = await openPage(t, await browser, address);
-  t.teardown(() => page.close());
-  return page;
-}
+const open = sharedBrowser(tap);
 
 /** What a screen reader says of the nodes. */
 async function labels(page: Page): Promise<(string | null)[]> {

@@ -1,16 +1,14 @@
 /** The pictures of the example job and the example store, and their lessons, in a browser. */
-import type { Browser, Page } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
 import { repeatTest, test } from '../../repeats.js';
-import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
+import { inChromium, PAGE, sharedBrowser } from './chromium.js';
 import { advance, advanceUntil, click } from './controls.js';
 
-let browser: Promise<Browser> | undefined;
+const openPage = sharedBrowser(tap);
 
 async function open(t: Test, tab: string): Promise<Page> {
-  browser ??= openBrowser(tap);
-  const page = await openPage(t, await browser, PAGE);
-  t.teardown(() => page.close());
+  const page = await openPage(t);
   await click(page, tab);
   return page;
 }
