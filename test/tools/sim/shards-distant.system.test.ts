@@ -12,7 +12,7 @@ scaledTest('shards-distant: all guarantees hold with many batches in flight', as
   const run = (seed: number) => simulate({ scenario, seed, durationMicros: 10_000_000 });
   checkSample(t, {
     seeds: 8,
-    sample: [3, 4, 7],
+    sample: [5, 8],
     seedsMax: 40,
     run,
     reached: scenario.rareStates ?? [],

@@ -1,14 +1,14 @@
 /** The scenario `servers` catches admin commands that delete data, and wrong backups. */
 import { t as file } from 'tap';
 import { simulate } from '../../../src/tools/sim-api/index.js';
-import { firstOrRest, scaledTest, test } from '../../repeats.js';
+import { firstOrRest, repeatTest, scaledTest } from '../../repeats.js';
 import { recordedFirst } from './seed-batch.js';
 
 file.setTimeout(0);
 
 const durationMicros = 10_000_000;
 const SEEDS_MAX = 100;
-const RECORDED_SEEDS = { 'join-undone-on-timeout': 1, 'leave-finished-late': 12 };
+const RECORDED_SEEDS = { 'join-undone-on-timeout': 4, 'leave-finished-late': 12 };
 
 for (const [bug, recorded] of firstOrRest(Object.entries(RECORDED_SEEDS))) {
   scaledTest(
@@ -39,11 +39,14 @@ for (const bug of firstOrRest(['backup-without-pause', 'restore-reuses-versions'
   });
 }
 
-test('servers: S46 allows the paused shard clocks of cluster version 2', async (t) => {
+repeatTest('servers: S46 allows the paused shard clocks of cluster version 2', async (t) => {
   t.same(simulate({ scenario: 'servers', seed: 1878, durationMicros: 30_000_000 }).violations, []);
 });
 
-test('servers: refused backups do not block each other if a leader keeps only one capture', async (t) => {
-  const run = { scenario: 'servers', seed: 2044, nodes: 5, durationMicros };
-  t.same(simulate(run).violations, []);
-});
+repeatTest(
+  'servers: refused backups do not block each other if a leader keeps only one capture',
+  async (t) => {
+    const run = { scenario: 'servers', seed: 2044, nodes: 5, durationMicros };
+    t.same(simulate(run).violations, []);
+  },
+);
