@@ -16,7 +16,8 @@ const skip =
 test('bench: Ctrl-C leaves no process and no data', async (t) => {
   const directory = t.testdir();
   let running: string[] = [];
-  const { code } = await conclave(['bench', 'throughput', '--verbose', '--option', 'details=0'], {
+  const words = ['bench', 'throughput', '--quick', '--runs', '1000', '--verbose'];
+  const { code } = await conclave([...words, '--option', 'details=0'], {
     env: { TMPDIR: directory },
     onStderr: (text, kill) => {
       if (running.length > 0 || !text.includes('warm-up')) return;

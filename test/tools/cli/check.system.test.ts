@@ -26,16 +26,16 @@ test('check: the exit code is the verdict', async (t) => {
     ),
   });
   const check = (name: string, ...more: string[]) =>
-    conclave(['check', join(folder, name), ...more]);
+    conclaveHere(['check', join(folder, name), ...more]);
   const [good, piped, bad, json, first, told, locks, late] = await Promise.all([
-    check('good.jsonl'),
+    conclave(['check', join(folder, 'good.jsonl')]),
     conclave(['check', '-'], { stdin: lines(stale) }),
     check('stale.jsonl'),
     check('stale.jsonl', '--json', '--model', 'register', '--html', join(folder, 'page.html')),
     check('first.jsonl'),
     check('first.jsonl', '--missing', ''),
     check('locks.jsonl', '--model', 'lock'),
-    check('hard.jsonl', '--timeout', '1'),
+    conclave(['check', join(folder, 'hard.jsonl'), '--timeout', '1']),
   ]);
   t.match(good, { code: 0, stdout: 'linearizable: 2 operations on 1 key, model kv\n', stderr: '' });
   t.match(piped, { code: 1, stdout: /^not linearizable: 1 key of 3 operations/, stderr: '' });
@@ -115,10 +115,11 @@ test('check: invalid input is reported with its line, not as a verdict', async (
     'lock.jsonl': good.replace('put', 'acquire'),
   });
   const check = (...words: string[]) => conclave(['check', ...words], { cwd: folder });
+  const checkHere = (name: string) => conclaveHere(['check', join(folder, name)]);
   const [torn, wrong, lock, json, missing, none, model] = await Promise.all([
-    check('torn.jsonl'),
-    check('wrong.jsonl'),
-    check('lock.jsonl'),
+    checkHere('torn.jsonl'),
+    checkHere('wrong.jsonl'),
+    checkHere('lock.jsonl'),
     check('wrong.jsonl', '--json'),
     check('missing.jsonl'),
     check(),

@@ -2,7 +2,8 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { conclave, START } from './child.js';
 
 file.setTimeout(0);
@@ -59,7 +60,7 @@ test('demo: npm start runs it, and the job and the store survive killed threads'
   t.same(readdirSync(folder), [], 'no file is left');
 });
 
-test('demo: a signal ends it and leaves nothing behind', async (t) => {
+repeatTest('demo: a signal ends it and leaves nothing behind', async (t) => {
   const { folder, env } = sandbox(t);
   let isKilled = false;
   const killer = (text: string, kill: (signal: NodeJS.Signals) => void) => {

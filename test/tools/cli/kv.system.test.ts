@@ -1,4 +1,4 @@
-import { test } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { Fleet, freePorts } from '../../store/bootstrap/fleet.js';
 import { open } from '../../store/remote/servers.js';
 import { until } from '../../until.js';
@@ -61,7 +61,7 @@ test('kv: every verb works on serve --store, as text and as JSON', async (t) => 
   t.equal(second.code, 0);
 });
 
-test('kv watch: it warns of a lost store and goes on, or exits with a flag', async (t) => {
+repeatTest('kv watch: it warns of a lost store and goes on, or exits with a flag', async (t) => {
   const fleet = await Fleet.of(t, ['a'], '--store', '--replicas', '1');
   await fleet.startAll();
   const watch = (...flags: string[]) => {

@@ -44,7 +44,7 @@ test("a stricter check does not hide the course's verdict", withGo, async (t) =>
   t.match(stdout, /The course's tests: +passed .*\nThe stricter checks: FAILED in 1 run/);
 });
 
-test("a limit after a stricter check is not the course's failure", withGo, async (t) => {
+repeatTest("a limit after a stricter check is not the course's failure", withGo, async (t) => {
   const words = ['lab', '3A', courseOf(2024, t.testdir())];
   const { stdout } = await conclave(words, { env: { MISTAKE: 'resigns-then-allocates' } });
   t.match(stdout, /FAILED +InitialElection.*stricter.*The course's tests: +cannot run/s);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { t as file } from 'tap';
 import { skeletonFor } from '../../../src/tools/cli/lab/skeleton.js';
 import { ROOT } from '../../docs/documents.js';
-import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
+import { HAS_REPEATS, repeatTest, scaledTest, test } from '../../repeats.js';
 import { EXAMPLE, edited, guidedRaft, unusualRaft } from '../labs/own/rafts.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
@@ -54,7 +54,7 @@ scaledTest('lab 3C fails with the bug of Figure 8 in the built-in Raft', slow, a
   });
 });
 
-test('a failure of one search does not hide a crash in a later one', slow, async (t) => {
+repeatTest('a failure of one search does not hide a crash in a later one', slow, async (t) => {
   save(
     edited(EXAMPLE, [
       ['currentTerm: event.term, votedFor: null', 'currentTerm: event.term'],

@@ -4,9 +4,10 @@ import { once } from 'node:events';
 import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { connectStore } from '../../../src/entry/lazy.js';
 import { connectToServers } from '../../../src/store/remote/connect.js';
+import { repeatTest, test } from '../../repeats.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import type { Runtime } from './child.js';
 import { served } from './served.js';
@@ -31,23 +32,27 @@ function open(t: Test, port: number) {
   return socket;
 }
 
-test('serve: surplus clients are refused, and the others keep writing', { skip }, async (t) => {
-  const [port = 0] = await freePorts(1);
-  const server = await serve(t, ['--store', '--peer-port', String(port)], LIMITED);
-  const servers = [`127.0.0.1:${port}`];
-  await using store = await connectStore({ servers });
-  const leak = async (): Promise<void> => {
-    for (let left = FILES_MAX; left > 0; left--) {
-      const client = await connectToServers('kv', 'caller', { servers }, 2);
-      t.teardown(() => client.close());
-    }
-  };
-  await t.rejects(leak(), { code: 'UNREACHABLE', message: REASON });
-  // These send no hello, so they can only be evicted.
-  await Promise.all(Array.from({ length: 100 }, () => once(open(t, port), 'connect')));
-  for (let n = 0; n < 20; n++) await store.clerk().put('k', 'x'.repeat(1_000_000));
-  t.notMatch((await server.stop('SIGTERM')).stderr, /EMFILE/);
-});
+repeatTest(
+  'serve: surplus clients are refused, and the others keep writing',
+  { skip },
+  async (t) => {
+    const [port = 0] = await freePorts(1);
+    const server = await serve(t, ['--store', '--peer-port', String(port)], LIMITED);
+    const servers = [`127.0.0.1:${port}`];
+    await using store = await connectStore({ servers });
+    const leak = async (): Promise<void> => {
+      for (let left = FILES_MAX; left > 0; left--) {
+        const client = await connectToServers('kv', 'caller', { servers }, 2);
+        t.teardown(() => client.close());
+      }
+    };
+    await t.rejects(leak(), { code: 'UNREACHABLE', message: REASON });
+    // These send no hello, so they can only be evicted.
+    await Promise.all(Array.from({ length: 100 }, () => once(open(t, port), 'connect')));
+    for (let n = 0; n < 20; n++) await store.clerk().put('k', 'x'.repeat(1_000_000));
+    t.notMatch((await server.stop('SIGTERM')).stderr, /EMFILE/);
+  },
+);
 
 test('serve: the Redis port refuses surplus clients too', { skip }, async (t) => {
   const { port } = await serve(t, ['--memory'], LIMITED);
@@ -61,7 +66,7 @@ test('serve: the Redis port refuses surplus clients too', { skip }, async (t) =>
   t.match(reply, REASON);
 });
 
-test('serve: SIGTERM ends a server whose log is not read', async (t) => {
+repeatTest('serve: SIGTERM ends a server whose log is not read', async (t) => {
   const folder = t.testdir();
   execFileSync('mkfifo', [join(folder, 'log')]);
   const pipe = openSync(join(folder, 'log'), constants.O_RDWR | constants.O_NONBLOCK);

@@ -1,7 +1,7 @@
 /** `conclave run` without a terminal. `viz/user-system.system.test.ts` tests its live view. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { AWKWARD_SYSTEM } from '../viz/awkward-system.js';
 import { conclave } from './child.js';
 import { conclaveHere } from './in-process.js';
@@ -42,20 +42,23 @@ test('run exits with 1 and the line when an actor keeps crashing', async (t) => 
   t.match(stderr, /oops is not defined.*app\.mjs:3/s);
 });
 
-test('run prints each change of state of an actor that is busy with other steps', async (t) => {
-  const cwd = projectWith(t, {
-    'app.mjs': `import { defineSystem, peer } from 'conclave/system';
+repeatTest(
+  'run prints each change of state of an actor that is busy with other steps',
+  async (t) => {
+    const cwd = projectWith(t, {
+      'app.mjs': `import { defineSystem, peer } from 'conclave/system';
     import { createMachine, sendTo } from 'xstate';
     const round = [...Array(1000).fill('noise'), 'next'].map((type) => sendTo(peer('b'), { type }));
     const a = createMachine({ entry: [...round, ...round], initial: 'done', states: { done: { type: 'final' } } });
     const states = { one: { on: { next: 'two' } }, two: { on: { next: 'three' } }, three: { type: 'final' } };
     const b = createMachine({ initial: 'one', states });
     export default defineSystem({ actors: { a: { machine: a }, b: { machine: b } } });`,
-  });
-  const { stdout } = await conclave(['run', 'app.mjs', '--no-http'], { cwd });
-  t.match(stdout, /b +one\n.*b +two\n.*b +three\n.*Last states/s);
-  t.notMatch(stdout, 'not shown');
-});
+    });
+    const { stdout } = await conclave(['run', 'app.mjs', '--no-http'], { cwd });
+    t.match(stdout, /b +one\n.*b +two\n.*b +three\n.*Last states/s);
+    t.notMatch(stdout, 'not shown');
+  },
+);
 
 test('run refuses a missing file, a module without a system and contradictory flags', async (t) => {
   const file = `${projectWith(t, { 'app.mjs': 'export default 1;' })}/app.mjs`;
@@ -64,7 +67,7 @@ test('run refuses a missing file, a module without a system and contradictory fl
   t.match(await conclaveHere(['run', file, '--no-http', '--open']), { code: 2 });
 });
 
-test('run exits with 1 when the messages of a persistent actor keep throwing', async (t) => {
+repeatTest('run exits with 1 when the messages of a persistent actor keep throwing', async (t) => {
   const cwd = projectWith(t, {
     'app.mjs': `import { defineSystem, peer } from 'conclave/system';
     import { createMachine, sendTo } from 'xstate';
@@ -115,17 +118,24 @@ test('run keeps a family running, and finishes its messages at the end', async (
   t.notMatch(stderr, /have finished/);
 });
 
-test('run stops cleanly on Ctrl-C while the module loads, or while the threads start', async (t) => {
-  const places = { process: 'isMainThread', threads: '!isMainThread' };
-  for (const [name, condition] of Object.entries(places)) {
-    const cwd = projectWith(t, {
-      'app.mjs': `${systemWith('{}')}
+repeatTest(
+  'run stops cleanly on Ctrl-C while the module loads, or while the threads start',
+  async (t) => {
+    const places = { process: 'isMainThread', threads: '!isMainThread' };
+    for (const [name, condition] of Object.entries(places)) {
+      const cwd = projectWith(t, {
+        'app.mjs': `${systemWith('{}')}
       import { writeFileSync } from 'node:fs';
       import { isMainThread } from 'node:worker_threads';
       if (${condition}) await new Promise(() => setInterval(() => writeFileSync('loading', ''), 1));`,
-    });
-    const killWhen = { exists: `${cwd}/loading`, signal: 'SIGINT' } as const;
-    const ended = await conclave(['run', 'app.mjs', '--no-http'], { cwd, killWhen });
-    t.match(ended, { code: 0, stdout: /^$/, stderr: /^(Starting .*\n)?(stopping; .*\n)?$/ }, name);
-  }
-});
+      });
+      const killWhen = { exists: `${cwd}/loading`, signal: 'SIGINT' } as const;
+      const ended = await conclave(['run', 'app.mjs', '--no-http'], { cwd, killWhen });
+      t.match(
+        ended,
+        { code: 0, stdout: /^$/, stderr: /^(Starting .*\n)?(stopping; .*\n)?$/ },
+        name,
+      );
+    }
+  },
+);

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { firstOrRest, HAS_SAMPLE, scaledTest, test } from '../../repeats.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { conclave } from './child.js';
 import { type Files, moduleWith, projectWith, runAll, TYPESCRIPT } from './user-project.js';
 
-const TYPESCRIPT_FORMS: Readonly<Record<string, Files>> = {
+const WORKING: Readonly<Record<string, Files>> = {
   'TypeScript in an ESM project': { ...TYPESCRIPT, 'package.json': '{ "type": "module" }' },
   'TypeScript in a CommonJS project': { ...TYPESCRIPT, 'package.json': '{ "type": "commonjs" }' },
   'TypeScript with require': {
@@ -15,17 +15,12 @@ const TYPESCRIPT_FORMS: Readonly<Record<string, Files>> = {
     'app.mjs': moduleWith("import { Word } from './words.ts';", 'Word.Paid'),
     'words.ts': "export enum Word { Paid = 'paid' }",
   },
-};
-const WORKING: Readonly<Record<string, Files>> = {
-  ...Object.fromEntries(firstOrRest(Object.entries(TYPESCRIPT_FORMS))),
-  ...(HAS_SAMPLE && {
-    'a module that logs and leaves a timer open': {
-      'app.mjs': moduleWith("console.log('logged'); setInterval(() => {}, 1000);"),
-    },
-  }),
+  'a module that logs and leaves a timer open': {
+    'app.mjs': moduleWith("console.log('logged'); setInterval(() => {}, 1000);"),
+  },
 };
 
-for (const [name, files] of Object.entries(WORKING)) {
+for (const [name, files] of firstOrRest(Object.entries(WORKING))) {
   scaledTest(`modules: every command runs ${name}`, async (t) => {
     const cwd = projectWith(t, files);
     for (const { code, stdout, stderr } of await runAll(files, { cwd })) {

@@ -4,13 +4,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Route } from 'playwright-core';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { MemoryRecorder } from '../../../src/runtime/trace/record.js';
 import { formatTrace } from '../../../src/runtime/trace/trace-file.js';
 import { SimulationSession } from '../../../src/tools/sim-api/index.js';
+import { repeatTest, test } from '../../repeats.js';
 import { ask } from '../live/browser-line.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
+import { conclaveHere } from './in-process.js';
 import { savedForms } from './saved-forms.js';
 import { served } from './served.js';
 
@@ -56,7 +58,7 @@ test('viz: serves the page only locally, and only under its own host name', asyn
     );
   }
   t.match(await ask(address, '/', { method: 'POST' }), { status: 405 });
-  const taken = await conclave(['viz', '--no-open', '--port', address.port]);
+  const taken = await conclaveHere(['viz', '--no-open', '--port', address.port]);
   t.equal(taken.code, 1);
   t.match(taken.stderr, /choose another one with --port/);
   const ended = new Promise((resolve) => child.on('exit', resolve));
@@ -72,7 +74,7 @@ test('viz: --export writes the page, with the run in its address', async (t) => 
   t.equal(done.code, 0);
   t.equal(done.stdout.trim(), `${pathToFileURL(file)}#scenario=shards-lab&seed=7`);
   t.match(readFileSync(file, 'utf8'), /^<!doctype html>/);
-  const nowhere = await conclave(['viz', '--export', join(folder, 'no', 'raft.html')]);
+  const nowhere = await conclaveHere(['viz', '--export', join(folder, 'no', 'raft.html')]);
   t.match(nowhere, { code: 1, stderr: /choose another file/ });
 });
 
@@ -82,9 +84,9 @@ test('viz: invalid options are refused before the server starts', async (t) => {
   const file = join(folder, 'bad.jsonl');
   writeFileSync(file, '{"trace":"conclave","version":99}\n');
   const [scenario, both, damaged] = await Promise.all([
-    conclave(['viz', '--no-open', '--scenario', 'nosuch']),
-    conclave(['viz', '--no-open', '--replay', file, '--seed', '1']),
-    conclave(['viz', '--no-open', '--replay', file]),
+    conclaveHere(['viz', '--no-open', '--scenario', 'nosuch']),
+    conclaveHere(['viz', '--no-open', '--replay', file, '--seed', '1']),
+    conclaveHere(['viz', '--no-open', '--replay', file]),
   ]);
   t.match(scenario, { code: 2, stderr: /no scenario 'nosuch'; there are .*raft-lab/ });
   t.match(both, { code: 1 });
@@ -140,7 +142,7 @@ test('viz: no other run is shown while a trace loads, or if it fails', inChromiu
   t.equal(await run.count(), 0);
 });
 
-test('serve: the URL of a restarted server works in the same tab', inChromium, async (t) => {
+repeatTest('serve: the URL of a restarted server works in the same tab', inChromium, async (t) => {
   // `openPage` would fail the test when the page tries to reconnect to the stopped server.
   const page = await (await openBrowser(t)).newPage();
   const start = async (port: string) => {

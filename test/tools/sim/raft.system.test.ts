@@ -8,7 +8,7 @@ import { drawPlan } from '../../../src/tools/scenarios/raft/plan.js';
 import { raftScenarioWith } from '../../../src/tools/scenarios/raft/raft.js';
 import { TARGETED_FAULTS } from '../../../src/tools/scenarios/raft/targeted-faults.js';
 import { simulate } from '../../../src/tools/sim-api/index.js';
-import { scaledTest, test } from '../../repeats.js';
+import { repeatTest, scaledTest, test } from '../../repeats.js';
 import { checkSample, firstViolation, recordedFirst, seedsUpTo } from './seed-batch.js';
 
 /** Every seed terminates, so a timeout could only fail on a busy machine. */
@@ -103,18 +103,21 @@ test('raft: every fault script completes', (t) => {
   t.end();
 });
 
-test('raft: a follower catches up through successive snapshots while a backlog commits (L5)', (t) => {
-  // A leader that compacts each entry at once sends the slowest peer one snapshot after another.
-  const { violations } = simulate({ scenario: 'raft', seed: 53, nodes: 5 });
-  t.same(violations, []);
-  // A chunk that is resent after a membership change does not begin a transfer.
-  t.same(simulate({ scenario: 'raft', seed: 2964, nodes: 6 }).violations, []);
-  // A transfer that restarts for each newer snapshot is a violation.
-  const bug = 'F11-transfer-starts-over';
-  const { violation } = firstViolation(recordedFirst(5, 40), (it) => run(it, bug));
-  t.match(violation, { invariant: 'raft.L5', detail: /instead of finishing/ });
-  t.end();
-});
+repeatTest(
+  'raft: a follower catches up through successive snapshots while a backlog commits (L5)',
+  (t) => {
+    // A leader that compacts each entry at once sends the slowest peer one snapshot after another.
+    const { violations } = simulate({ scenario: 'raft', seed: 53, nodes: 5 });
+    t.same(violations, []);
+    // A chunk that is resent after a membership change does not begin a transfer.
+    t.same(simulate({ scenario: 'raft', seed: 2964, nodes: 6 }).violations, []);
+    // A transfer that restarts for each newer snapshot is a violation.
+    const bug = 'F11-transfer-starts-over';
+    const { violation } = firstViolation(recordedFirst(5, 40), (it) => run(it, bug));
+    t.match(violation, { invariant: 'raft.L5', detail: /instead of finishing/ });
+    t.end();
+  },
+);
 
 test('raft: seed 6960, two snapshots finish before the node handles the first', (t) => {
   const durationMicros = 10_000_000;
@@ -122,7 +125,7 @@ test('raft: seed 6960, two snapshots finish before the node handles the first', 
   t.end();
 });
 
-test('raft: no old snapshot is kept for a follower that is gone (L12)', (t) => {
+repeatTest('raft: no old snapshot is kept for a follower that is gone (L12)', (t) => {
   const bug = 'F18-snapshot-kept-for-the-dead';
   const { seed, violation } = firstViolation(recordedFirst(157, 300), (it) => run(it, bug));
   t.equal(violation.invariant, 'raft.L12', `SEED=${seed}`);

@@ -1,4 +1,3 @@
-import { test } from 'tap';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import { MemoryRecorder } from '../../../src/runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../src/runtime/trace/trace-file.js';
@@ -11,6 +10,7 @@ import {
   SimulationSession,
   simulate,
 } from '../../../src/tools/sim-api/index.js';
+import { isSelected, scaledTest, test } from '../../repeats.js';
 
 const LAB = { scenario: 'raft-lab', seed: 5, isCalm: true };
 
@@ -23,8 +23,8 @@ function runToLeader(session: SimulationSession): string {
   return leaderOf(session) as string;
 }
 
-test('session: stepping event by event matches simulate()', (t) => {
-  for (const { name } of SCENARIOS) {
+scaledTest('session: stepping event by event matches simulate()', (t) => {
+  for (const { name } of SCENARIOS.filter((it) => isSelected(it.name, ['raft', 'mapreduce']))) {
     const options = { scenario: name, seed: 3, nodes: 4, durationMicros: 500_000 };
     const expected = simulate(options);
     const session = new SimulationSession(options);

@@ -46,7 +46,7 @@ const CASES = [
 ] as const;
 
 for (const [at, { shards, weights, shape, balanceMs }] of CASES.entries()) {
-  for (const seed of isSelected(at, [0, 1]) ? seedsFrom(1, { system: 1, extended: 2 }) : []) {
+  for (const seed of isSelected(at, [1]) ? seedsFrom(1, { system: 1, extended: 2 }) : []) {
     const name = `${shards} shards, weights ${weights}, ${shape} load, seed ${seed}`;
     scaledTest(
       `balancing: no group ends 25% above the mean, and moves stop: ${name}`,

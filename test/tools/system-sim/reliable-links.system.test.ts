@@ -1,6 +1,5 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 /** The ideal queues between persistent actors: in seeds, in a deploy, and under manual faults. */
-import { test } from 'tap';
 import { defineSystem, member, peer, sender } from '../../../src/services/system/index.js';
 import { searchOf } from '../../../src/tools/cli/sim-system.js';
 import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
@@ -9,6 +8,7 @@ import { storyOf } from '../../../src/tools/sim/story/story.js';
 import { FACTS } from '../../../src/tools/system-sim/coverage.js';
 import { deployScenario } from '../../../src/tools/system-sim/deploy-scenario.js';
 import { calmScenario, searchScenario } from '../../../src/tools/system-sim/scenario.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { actorOf, count, explained, NONE, search, x } from './runs.js';
 
 const PERSIST = { persist: true };
@@ -78,46 +78,49 @@ test('reliable links: no seed loses, repeats or reorders a message, unless an en
   }
 });
 
-test('reliable links: a fault by hand after any event only delays the messages', async (t) => {
-  const scenario = calmScenario(defineSystem(pipeline() as any));
-  const outages: Record<string, (sim: Simulation, name: string) => () => void> = {
-    kill(sim, name) {
-      sim.kill(name);
-      return () => sim.restart(name);
-    },
-    'pause and kill'(sim, name) {
-      sim.pause(name);
-      return () => sim.restart(name);
-    },
-    cut(sim, name) {
-      sim.network.disconnect(name);
-      return () => sim.network.heal();
-    },
-    'drop and delay'(sim) {
-      sim.dropMessage(sim.messageCount - 1);
-      sim.delayMessage(sim.messageCount - 1, 20_000);
-      return () => {};
-    },
-  };
-  for (const [fault, begin] of Object.entries(outages)) {
-    for (const name of ['source', 'relay', 'sink']) {
-      const results = new Set<string>();
-      for (let events = 2; events < 50; events += 1) {
-        const { sim } = new PreparedRun({ scenario, seed: events, ...RUN, isOpen: true });
-        sim.runFor(1000);
-        for (let at = 0; at < events; at++) sim.kernel.step();
-        const end = begin(sim, name);
-        sim.runFor(50_000);
-        end();
-        sim.runFor(100_000);
-        results.add(
-          `${sim.state<any>('sink').context.got}${sim.violations.map((it) => it.detail)}`,
-        );
+scaledTest(
+  'reliable links: a fault by hand after any event only delays the messages',
+  async (t) => {
+    const scenario = calmScenario(defineSystem(pipeline() as any));
+    const outages: Record<string, (sim: Simulation, name: string) => () => void> = {
+      kill(sim, name) {
+        sim.kill(name);
+        return () => sim.restart(name);
+      },
+      'pause and kill'(sim, name) {
+        sim.pause(name);
+        return () => sim.restart(name);
+      },
+      cut(sim, name) {
+        sim.network.disconnect(name);
+        return () => sim.network.heal();
+      },
+      'drop and delay'(sim) {
+        sim.dropMessage(sim.messageCount - 1);
+        sim.delayMessage(sim.messageCount - 1, 20_000);
+        return () => {};
+      },
+    };
+    for (const [fault, begin] of firstOrRest(Object.entries(outages))) {
+      for (const name of ['source', 'relay', 'sink']) {
+        const results = new Set<string>();
+        for (let events = 2; events < 50; events += 1) {
+          const { sim } = new PreparedRun({ scenario, seed: events, ...RUN, isOpen: true });
+          sim.runFor(1000);
+          for (let at = 0; at < events; at++) sim.kernel.step();
+          const end = begin(sim, name);
+          sim.runFor(50_000);
+          end();
+          sim.runFor(100_000);
+          results.add(
+            `${sim.state<any>('sink').context.got}${sim.violations.map((it) => it.detail)}`,
+          );
+        }
+        t.same([...results], [ALL], `${fault} ${name}`);
       }
-      t.same([...results], [ALL], `${fault} ${name}`);
     }
-  }
-});
+  },
+);
 
 test('reliable links: a message waits for a restart, and an overdue timer comes first', async (t) => {
   const asking = { entry: x.sendTo(peer('b'), { type: 'ask' }), on: { answer: 'answered' } };

@@ -223,7 +223,7 @@ scaledTest('generated systems: startSystem, testSystem and the simulator agree',
   t.capture(console, 'error');
   const outcomes = new Set<string>();
   const isInTurn = HAS_REPEATS ? rotation(suite, 4) : () => true;
-  for (const seed of seedsFrom(1, { system: 10, extended: 90 }).filter(isInTurn)) {
+  for (const seed of seedsFrom(1, { system: 4, extended: 90 }).filter(isInTurn)) {
     await compareHosts(t, seed, outcomes);
   }
   // The system suite checks the generator, because its seeds do not change with the commit.

@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { test } from 'tap';
 import { findScenario, type SimAction } from '../../../src/tools/sim-api/index.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { repeatableRun, rerun } from '../../../src/tools/viz/model/rerun.js';
@@ -8,6 +7,7 @@ import { asks, type Course, courseOf } from '../../../src/tools/viz/stories/cour
 import { type Level, LevelPlayer } from '../../../src/tools/viz/stories/level.js';
 import { LEVELS, levelFromHash, levelHash } from '../../../src/tools/viz/stories/levels.js';
 import { kill, propose, read } from '../../../src/tools/viz/stories/phrases.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { solve, USER_SECOND } from './level-solutions.js';
 
 /** The obvious moves, which must not be enough. */
@@ -60,24 +60,27 @@ for (const level of LEVELS) {
     t.same(player.session.violations, []);
   });
 
-  test(`level ${level.id}: its solution works fast or slowly, and only with the bug`, async (t) => {
-    for (const seconds of [1, 3.3, 12]) {
-      const player = solve(level, seconds);
-      const { violations } = player.session;
-      const isCaught =
-        RESULTS[level.id] === undefined
-          ? findScenario('raft').caughtBy?.[bug]?.some(
-              (id) => violations[0]?.invariant === `raft.${id}`,
-            )
-          : violations[0]?.detail === RESULTS[level.id];
-      t.ok(isCaught && player.isSolved(), `${seconds} s for each move`, { violations });
-      const control = new Player(correct);
-      t.equal(rerun(control, repeatableRun(player)), 0);
-      // A job is checked when it ends.
-      control.advance((courseOf(correct) === 'MapReduce' ? 300 : 20) * USER_SECOND);
-      t.same(control.session.violations, []);
-    }
-  });
+  scaledTest(
+    `level ${level.id}: its solution works fast or slowly, and only with the bug`,
+    async (t) => {
+      for (const seconds of firstOrRest([1, 3.3, 12])) {
+        const player = solve(level, seconds);
+        const { violations } = player.session;
+        const isCaught =
+          RESULTS[level.id] === undefined
+            ? findScenario('raft').caughtBy?.[bug]?.some(
+                (id) => violations[0]?.invariant === `raft.${id}`,
+              )
+            : violations[0]?.detail === RESULTS[level.id];
+        t.ok(isCaught && player.isSolved(), `${seconds} s for each move`, { violations });
+        const control = new Player(correct);
+        t.equal(rerun(control, repeatableRun(player)), 0);
+        // A job is checked when it ends.
+        control.advance((courseOf(correct) === 'MapReduce' ? 300 : 20) * USER_SECOND);
+        t.same(control.session.violations, []);
+      }
+    },
+  );
 
   test(`level ${level.id}: a link replays it without naming the bug`, async (t) => {
     const { session, title } = solve(level, 1);

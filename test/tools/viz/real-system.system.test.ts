@@ -1,6 +1,7 @@
 /** The page of a system with many actors and a large family, and the user's actions on it. */
 import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { inChromium } from './chromium.js';
 import { advance, click } from './controls.js';
 import { serve, shows } from './served-system.js';
@@ -134,54 +135,50 @@ async function cutReliableLink(t: Test, page: Page): Promise<void> {
   await shows(page, '.cluster .message text', 'waiting: go');
 }
 
-tap.test(
-  'the playground fits ten actors, and repeats what the user does',
-  inChromium,
-  async (t) => {
-    const { page, stop, save } = await serve(
-      t,
-      'playground app.ts --port 0 --no-open',
-      /http:.*\n/,
-      SOURCE,
-    );
-    await page.keyboard.press('n');
-    await click(page, 'duplicate');
-    await advance(page, 100);
-    await shows(page, '.contexts tr', /helper.*asked 2/);
-    await shows(page, '#checks', 'eventually: holds');
-    await checkLayout(t, page);
-    await page.evaluate('conclave.setSpeed(100)');
-    await checkTransitions(t, page);
-    await send(page, 'asker', 'fill', '{"count": 2}');
-    await checkFamily(page, '3 members', '2 × depot');
-    await cutReliableLink(t, page);
-    await page.keyboard.press('n');
-    await shows(page, '.why', 'The message waits until the link is restored.');
-    t.equal(await page.locator('[data-do="drop"], [data-do="duplicate"]').count(), 0);
-    await page.keyboard.press('h');
-    await advance(page, 100);
-    await shows(page, '[data-actor="shipping"] .term', 'finished');
+test('the playground fits ten actors, and repeats what the user does', inChromium, async (t) => {
+  const { page, stop, save } = await serve(
+    t,
+    'playground app.ts --port 0 --no-open',
+    /http:.*\n/,
+    SOURCE,
+  );
+  await page.keyboard.press('n');
+  await click(page, 'duplicate');
+  await advance(page, 100);
+  await shows(page, '.contexts tr', /helper.*asked 2/);
+  await shows(page, '#checks', 'eventually: holds');
+  await checkLayout(t, page);
+  await page.evaluate('conclave.setSpeed(100)');
+  await checkTransitions(t, page);
+  await send(page, 'asker', 'fill', '{"count": 2}');
+  await checkFamily(page, '3 members', '2 × depot');
+  await cutReliableLink(t, page);
+  await page.keyboard.press('n');
+  await shows(page, '.why', 'The message waits until the link is restored.');
+  t.equal(await page.locator('[data-do="drop"], [data-do="duplicate"]').count(), 0);
+  await page.keyboard.press('h');
+  await advance(page, 100);
+  await shows(page, '[data-actor="shipping"] .term', 'finished');
 
-    save('');
-    await shows(page, '.build-error', /previous code.*app\.ts is empty/s);
-    t.equal(await page.locator('.run .host').textContent(), 'simulation');
-    save(SOURCE.replace('context.asked + 1', 'context.asked + 10'));
-    await shows(page, '.contexts tr', /helper.*asked 20/);
-    await shows(page, '[data-actor="payments"] .term', 'complete');
+  save('');
+  await shows(page, '.build-error', /previous code.*app\.ts is empty/s);
+  t.equal(await page.locator('.run .host').textContent(), 'simulation');
+  save(SOURCE.replace('context.asked + 1', 'context.asked + 10'));
+  await shows(page, '.contexts tr', /helper.*asked 20/);
+  await shows(page, '[data-actor="payments"] .term', 'complete');
 
-    // The run plays on after the drop, and the timer must fire before the duplicate arrives.
-    await page.evaluate('conclave.setSpeed(0.01)');
-    for (const key of ['Home', 'n', 'd']) await page.keyboard.press(key);
-    await page.click('[data-actor="asker"]');
-    await click(page, 'time out');
-    await shows(page, '[data-actor="asker"] .term', 'gaveUp');
-    await advance(page, 100);
-    await shows(page, '#stuck', /stuck.*nobody has replied/);
-    await stop();
-  },
-);
+  // The run plays on after the drop, and the timer must fire before the duplicate arrives.
+  await page.evaluate('conclave.setSpeed(0.01)');
+  for (const key of ['Home', 'n', 'd']) await page.keyboard.press(key);
+  await page.click('[data-actor="asker"]');
+  await click(page, 'time out');
+  await shows(page, '[data-actor="asker"] .term', 'gaveUp');
+  await advance(page, 100);
+  await shows(page, '#stuck', /stuck.*nobody has replied/);
+  await stop();
+});
 
-tap.test(
+repeatTest(
   'the live view sends events, and shows a family and an exception',
   inChromium,
   async (t) => {

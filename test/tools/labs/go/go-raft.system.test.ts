@@ -195,7 +195,7 @@ test('lost calls and reads of the clock do not stall a correct Raft', withGo, as
   t.same(failuresOf(withMistake(code, 'reads-the-clock'), /InitialElection/, 0), []);
 });
 
-test('a flood of output drops no message of its step', withGo, async (t) => {
+repeatTest('a flood of output drops no message of its step', withGo, async (t) => {
   const code = await testRaft();
   const [quiet, noisy] = ['', 'prints-much'].map((mistake) => {
     const { scenario } = testOf(withMistake(code, mistake), 'B/BasicAgree');
