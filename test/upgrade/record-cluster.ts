@@ -1,7 +1,7 @@
 /**
  * `node record-cluster.js redis|store|durable|system`: fills a cluster of three servers in the
  * folder of that name, and kills this process. Each kind of data is in the snapshots, and in the
- * logs after them. `released-clusters.system.test.ts` opens the clusters.
+ * logs after them. `released-clusters.extended.test.ts` opens the clusters.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /** The data of every release since 0.1.1 opens. Half is in snapshots, half in log tails. */
-import { existsSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test } from 'tap';
 import { createMachine, fromPromise } from 'xstate';
@@ -18,7 +18,7 @@ import { startServer } from '../../../src/services/redis/index.js';
 import { startSystem } from '../../../src/services/system/index.js';
 import { connectToServers } from '../../../src/store/remote/connect.js';
 import { pathsBelow } from '../../paths-below.js';
-import { isSelected, repeatTest, scaledTest, test } from '../../repeats.js';
+import { HAS_REPEATS, isSelected, repeatTest, scaledTest } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
@@ -51,13 +51,18 @@ import { SYSTEM_MODULE, VALUES } from './released-system.js';
 file.setTimeout(0);
 
 const root = file.testdir();
-const RELEASES = ['0.1.1', '0.2.0', ...RECORDED];
+/** The system suite opens the data of the last release, and the extended suite all earlier data. */
+const selected = (releases: readonly string[]) =>
+  releases.filter((it) => isSelected(it, RECORDED.slice(-1)));
+const RELEASES = selected(['0.1.1', '0.2.0', ...RECORDED]);
 for (const release of RELEASES) unpackReleased(join(root, release), `released-${release}`);
-/** The system suite opens one server of each release, and all data of the first and the last. */
-const SAMPLE = [...RELEASES.slice(0, 1), ...RELEASES.slice(-1)];
-const selected = (releases: readonly string[]) => releases.filter((it) => isSelected(it, SAMPLE));
 const clusterVersionOf = (release: string): number =>
   Number(readFileSync(join(root, release, 'cluster-version'), 'utf8'));
+/** A backup does not fix the number of replicas, and one replica is enough to read it. */
+const storageAt = (dataDir: string) => ({
+  dataDir,
+  ...(dataDir.endsWith('restored') && { replicas: 1 }),
+});
 
 async function checkRedisData(t: Test, port: number, isRestored = false): Promise<void> {
   const wire = new WireClient(port);
@@ -78,13 +83,17 @@ async function checkRedisData(t: Test, port: number, isRestored = false): Promis
   wire.close();
 }
 
-for (const [name, storedVersion] of [
+const EARLY_SERVERS = [
   ['0.1.1/serve-killed', 1],
   ['0.1.1/serve-stopped', 1],
   ['0.2.0/serve-killed', 2],
-  ...RECORDED.map((it) => [`${it}/serve-killed`, clusterVersionOf(it)] as const),
-] as const) {
-  test(`${name} opens, and gets the new format version`, async (t) => {
+] as const;
+
+for (const [name, storedVersion] of [
+  ...(HAS_REPEATS ? EARLY_SERVERS : []),
+  ...selected(RECORDED).map((it) => [`${it}/serve-killed`, clusterVersionOf(it)] as const),
+]) {
+  scaledTest(`${name} opens, and gets the new format version`, async (t) => {
     const dataDir = join(root, name);
     const version = () =>
       JSON.parse(readFileSync(join(dataDir, 'conclave-data.json'), 'utf8')).version;
@@ -101,7 +110,7 @@ for (const release of selected(RECORDED)) {
     const pathOf = (name: string): string => join(root, release, name);
     await restore({ from: pathOf('serve-sharded.backup'), dataDir: pathOf('serve-restored') });
     for (const name of ['serve-sharded', 'serve-restored']) {
-      await using server = await startServer({ dataDir: pathOf(name), port: 0 });
+      await using server = await startServer({ ...storageAt(pathOf(name)), port: 0 });
       // MGET needs all its keys in one group.
       if (server.groups.length > 1) await server.store.admin.leave(2);
       await checkRedisData(t, server.port, name === 'serve-restored');
@@ -109,7 +118,7 @@ for (const release of selected(RECORDED)) {
   });
 }
 
-test('0.1.1: a cluster of three servers opens, and its topology can change', async (t) => {
+repeatTest('0.1.1: a cluster of three servers opens, and its topology can change', async (t) => {
   await using _ports = await lockRecordedPorts();
   const peerPorts = [20_401, 20_402, 20_403];
   const list = peerPorts.map((port) => `127.0.0.1:${port}`);
@@ -130,7 +139,7 @@ test('0.1.1: a cluster of three servers opens, and its topology can change', asy
   await checkRedisData(t, servers[2]?.port ?? 0);
 });
 
-for (const release of selected(RELEASES)) {
+for (const release of RELEASES) {
   scaledTest(`${release}: the stores and the state machine of a program open`, async (t) => {
     for (const name of ['store-data', 'shard-data']) {
       const store = await startStore({ dataDir: join(root, release, name) });
@@ -161,7 +170,7 @@ for (const release of selected(['0.2.0', ...RECORDED])) {
       await using durable = await startDurable({
         machines: { order },
         history: release !== '0.2.0',
-        dataDir: pathOf(name),
+        ...storageAt(pathOf(name)),
       });
       await durable.get('order', '190').waitFor((snapshot) => snapshot.matches('paid'));
       const unpaid = durable.get('order', '199');
@@ -189,7 +198,7 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
       const kept = recorded.filter(({ key }) => !key.endsWith('expired'));
       await restore({ from: pathOf('entries.backup'), dataDir: pathOf('entries-restored') });
       for (const name of ['entries-data', 'entries-restored']) {
-        await using store = await startStore({ dataDir: pathOf(name) });
+        await using store = await startStore(storageAt(pathOf(name)));
         const clerk = store.clerk();
         for (const key of ['{snapshot}expired', '{log}expired']) {
           await until(async () => (await clerk.get(key)) === null);
@@ -339,7 +348,10 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
   scaledTest(`${release}: events with shared handlers arrive, also from a backup`, async (t) => {
     await restore({ from: pathOf('ticker.backup'), dataDir: pathOf('ticker-restored') });
     for (const name of ['ticker-data', 'ticker-restored']) {
-      await using durable = await startDurable({ machines: { ticker }, dataDir: pathOf(name) });
+      await using durable = await startDurable({
+        machines: { ticker },
+        ...storageAt(pathOf(name)),
+      });
       for (const [id, input] of Object.entries({ plain: 1, structured: new Date(1) })) {
         const ref = durable.get('ticker', id);
         await until(async () => (await ref.timers()).length === 0);
@@ -383,7 +395,7 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
     for (const name of ['waiting-data', 'waiting-restored']) {
       await using durable = await startDurable({
         machines: { courier, mailbox },
-        dataDir: pathOf(name),
+        ...storageAt(pathOf(name)),
       });
       for (const place of PLACES) {
         const ref = await durable.create('mailbox', place);
@@ -399,9 +411,10 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
     t.same(await raffle.read(undefined), JSON.parse(readFileSync(pathOf('raffle.json'), 'utf8')));
   });
 
+  // The copy is made before an earlier test opens and upgrades the directory.
+  cpSync(pathOf('entries-data'), pathOf('deleted-data'), { recursive: true });
   scaledTest(`${release}: a deleted key does not repeat its versions`, async (t) => {
-    unpackReleased(t.testdir(), `released-${release}`);
-    await using store = await startStore({ dataDir: join(t.testdirName, 'entries-data') });
+    await using store = await startStore({ dataDir: pathOf('deleted-data') });
     for (const place of PLACES) t.ok((await store.clerk().put(`{${place}}deleted`, 'new')) > 1);
   });
 }

@@ -1,7 +1,7 @@
 /** The killed clusters of every release open when all their servers start with this code. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, type Test } from 'tap';
+import { t as file, type Test, test } from 'tap';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import {
   type Clerk,
@@ -13,7 +13,6 @@ import {
 } from '../../../src/entry/lazy.js';
 import { startSystem } from '../../../src/services/system/index.js';
 import { pathsBelow } from '../../paths-below.js';
-import { isSelected, scaledTest } from '../../repeats.js';
 import { ask } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
 import { checkRevisions } from '../../upgrade/revisions.js';
@@ -211,18 +210,15 @@ async function checkSystem(t: Test, release: string): Promise<void> {
 }
 
 const RELEASES = releasesWith('clusters');
-/** The system suite opens the oldest durable cluster. Rolling upgrades cover the newest release. */
-const SAMPLE = ['0.2.0 durable'];
 const CHECKS = { redis: checkRedis, store: checkStore, durable: checkDurable, system: checkSystem };
 /** The first release that has each kind of cluster, unless all have it. */
 const SINCE: Record<string, string> = { durable: '0.2.0', system: '0.10.0' };
 
 for (const release of RELEASES) {
   for (const [kind, check] of Object.entries(CHECKS)) {
-    const name = `${release} ${kind}`;
     const isRecorded = RELEASES.indexOf(release) >= RELEASES.indexOf(SINCE[kind] ?? release);
-    if (!isRecorded || !isSelected(name, SAMPLE)) continue;
-    scaledTest(`${name}: a killed cluster opens whole, upgrades and restarts`, (t) => {
+    if (!isRecorded) continue;
+    test(`${release} ${kind}: a killed cluster opens whole, upgrades and restarts`, (t) => {
       return check(t, release);
     });
   }
