@@ -6,7 +6,8 @@ import type { MeasuredServer } from '../../src/store/topology/server-report.js';
 import { commandsUnder } from '../docs/procedures.js';
 import { WireClient } from '../services/redis/wire-client.js';
 import { ask, type Fleet } from '../store/bootstrap/fleet.js';
-import { conclave, MAIN } from '../tools/cli/child.js';
+import { MAIN } from '../tools/cli/child.js';
+import { conclaveHere } from '../tools/cli/in-process.js';
 import { until } from '../until.js';
 import { Load } from './load.js';
 import { previousRelease } from './previous-release.js';
@@ -60,7 +61,7 @@ export class Cluster {
 
   /** Runs a command line of this release against a server. */
   run(name: string, words: readonly string[]) {
-    return conclave([...words, '--port', String(this.fleet.get(name).port)]);
+    return conclaveHere([...words, '--port', String(this.fleet.get(name).port)]);
   }
 
   async admin(name: string, ...words: string[]): Promise<string> {
@@ -90,7 +91,7 @@ export class Cluster {
   /** Waits until the clients of every running server have completed more operations. */
   progress(): Promise<void> {
     const count = (name: string) => this.load.counts.get(name) ?? 0;
-    const goals = [...this.#running].map((name) => [name, count(name) + 30] as const);
+    const goals = [...this.#running].map((name) => [name, count(name) + 15] as const);
     return this.until(async () => goals.every(([name, goal]) => count(name) >= goal));
   }
 

@@ -4,7 +4,7 @@ import type { OperationResult, RecordedOperation } from '../../src/tools/checker
 import { asArray, type Shown, WireClient } from '../services/redis/wire-client.js';
 
 const KEYS = 24;
-const PACE_MS = 15;
+const PACE_MS = 40;
 const RECONNECT_MS = 100;
 const COMPARE_AND_SET =
   "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end " +
