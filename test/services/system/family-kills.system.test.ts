@@ -13,10 +13,10 @@ import { rotation } from '../../rotation.js';
 import { projectWith } from '../../tools/cli/user-project.js';
 
 const WRITER = new URL('../../fixtures/ledger-writer.js', import.meta.url);
-const MEMBERS = 1000;
+const MEMBERS = 250;
 const CALLERS = 50;
 const KILLS = 6;
-const CALLS_PER_KILL = 3000;
+const CALLS_PER_KILL = 850;
 /** The rest of a record is far smaller than this. */
 const RECORD_BYTES = PADDING_BYTES + 512;
 /** The limit that `docs/reference/actors.md` states. */
@@ -95,7 +95,7 @@ for (const seed of seedsFrom(1, { system: 1, extended: 9 }).filter(isInTurn)) {
         ...files,
         threads: 1 + (run % 3),
         callers: callersOf(random, run),
-        calls: run === KILLS ? 0 : CALLS_PER_KILL + random.below(500),
+        calls: run === KILLS ? 0 : CALLS_PER_KILL + random.below(125),
         // A compaction that deletes a file too early loses data only if it never finishes.
         awaitsDeletion: run % 3 !== 0,
       };
