@@ -103,4 +103,6 @@ test('frozen server: a durable worker keeps its job', async (t) => {
     jobs.map(({ aborted }) => aborted),
     [false],
   );
+  // The job never ends, so a drain would only wait for its timeout.
+  await worker.close({ drainMs: 0 });
 });
