@@ -4,6 +4,7 @@ import { t as file, test } from 'tap';
 import { PLAIN_LINK } from '../../../src/runtime/router/link-settings.js';
 import type { RaftCluster, RaftClusterEvent } from '../../../src/services/raft/index.js';
 import type { LargeInput, LargeReport } from '../../fixtures/large-service.js';
+import { until } from '../../until.js';
 import { others, system } from './raft-systems.js';
 
 file.setTimeout(0);
@@ -11,9 +12,9 @@ file.setTimeout(0);
 const LARGE = new URL('../../fixtures/large-service.js', import.meta.url);
 const SIZE_BYTES = 20_000_000;
 
-/** Asks until the node's log has been shortened up to that entry. */
-async function shortened(raft: RaftCluster, node: string, index: number): Promise<void> {
-  while ((await raft.status(node)).snapshotIndex < index);
+/** Waits until the node's log has been shortened up to that entry. */
+function shortened(raft: RaftCluster, node: string, index: number): Promise<void> {
+  return until(async () => (await raft.status(node)).snapshotIndex >= index);
 }
 
 async function applied(raft: RaftCluster, node: string, index: number): Promise<void> {
@@ -38,7 +39,7 @@ test('raft on threads: a large snapshot is written, transferred and read in chun
   const files = (node: string) => readdirSync(join(dataDir, 'actors', node, 'snapshots'));
   for (const node of raft.nodes) {
     await applied(raft, node, index);
-    while (files(node).length > 1) await raft.status(node);
+    await until(() => files(node).length <= 1);
     t.equal(files(node).length, 1, `${node} has the newest only`);
     const { persistBytes } = await raft.status(node);
     t.ok(persistBytes < 1000, `its log has ${persistBytes} bytes`);
@@ -113,6 +114,6 @@ test('raft on threads: a follower needs one snapshot, although the leader takes 
   await raft.resume('late');
   await applied(raft, 'late', last.index);
   t.equal((await raft.status('late')).snapshotIndex, first.index);
-  while ((await raft.status('n1')).firstIndex <= last.index);
+  await until(async () => (await raft.status('n1')).firstIndex > last.index);
   t.ok((await raft.status('n1')).persistBytes < 1000, 'the leader then compacts its log');
 });

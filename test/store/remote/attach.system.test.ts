@@ -10,6 +10,7 @@ import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { RemoteStore } from '../../../src/store/remote/remote-store.js';
 import type { Candidate } from '../../../src/store/remote/server-connector.js';
 import { firstOrRest, scaledTest, test } from '../../repeats.js';
+import { until } from '../../until.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
 import { kill, startProcess } from './processes.js';
@@ -77,12 +78,13 @@ for (const isAttached of [true, false]) {
     if (!isAttached) await start('old', false);
     const outcome = async (id: string): Promise<unknown> => {
       await first.create('m', id);
+      let state: unknown = 'waiting';
       // A call would fire the overdue timer itself, but `list` only reads.
-      for (;;) {
-        for await (const it of first.list('m')) {
-          if (it.id === id && it.snapshot.value !== 'waiting') return it.snapshot.value;
-        }
-      }
+      await until(async () => {
+        for await (const it of first.list('m')) if (it.id === id) state = it.snapshot.value;
+        return state !== 'waiting';
+      });
+      return state;
     };
     t.equal(await outcome('1'), 'edited');
     await second.close();
