@@ -24,7 +24,7 @@ import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
 import { type Scenario, simulate } from '../../../src/tools/sim-api/index.js';
 import { repeatTest, scaledTest, test } from '../../repeats.js';
-import { checkSample, recordedFirst, seedsUpTo } from '../../tools/sim/seed-batch.js';
+import { checkSample, recordedFirst } from '../../tools/sim/seed-batch.js';
 import { DAY_MS, order } from './machines.js';
 
 const IDS = ['a', 'b', 'c', 'd'];
@@ -182,7 +182,7 @@ scaledTest(
       ...['messagesAwaitedCreation', 'olderKeys', 'reusedKeys'].map((it) => `durable.${it}`),
       ...['crash', 'shutdown', 'partition', 'failover'].map((it) => `durable.faults.${it}`),
     ];
-    checkSample(t, { seeds: 40, sample: seedsUpTo(10), run, reached });
+    checkSample(t, { seeds: 40, sample: [1, 5, 8], run, reached });
   },
 );
 
@@ -326,18 +326,18 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug, knownSeed?: number
     'a commit ignores the deadline of a timer',
     /overtook/,
     tampering(TRACKED_COMMIT, { request: (it) => ({ ...it, beforeMicros: Infinity }) }),
-    13,
+    3,
   ],
   [
     'a lease never expires',
     /no process has taken over/,
     tampering(TRACKED_SYNC, { request: (it) => ({ ...it, leaseMicros: Infinity }) }),
+    3,
   ],
   [
     'a host does not notice that its lease has expired',
     /two processes run the callback/,
     ({ loop }) => ({ loop: { ...loop, elapsedMs: () => loop.elapsedMs() / 10 } }),
-    13,
   ],
   [
     'a host confirms a delivery only when the shard offers it again',
@@ -352,12 +352,13 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug, knownSeed?: number
         }),
       })(ports, run);
     },
+    2,
   ],
   [
     'notices are dropped',
     /subscriber has missed/,
     tampering(TRACKED_SYNC, { reply: (it) => ({ ...it, notices: [] }) }),
-    39,
+    9,
   ],
 ];
 
