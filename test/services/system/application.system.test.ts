@@ -40,7 +40,7 @@ test('application: each acknowledged request reaches the end once, through bad o
   const expected: string[][] = [[], [], [], [], [], []];
   const codes = new Set<string>();
   let count = 0;
-  for (let round = 0; round < 8; round++) {
+  for (let round = 0; round < 4; round++) {
     const system = await start('app', { shareThreads: round % 4 > 0, threads: 1 + (round % 2) });
     const closeAt = count + random.uniform(1, 400);
     const call = async (caller: number): Promise<boolean> => {

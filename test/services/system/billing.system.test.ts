@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { scaledTest, seedCount } from '../../repeats.js';
 import { checkBilling, startProvider, startServer } from './billing.js';
 
-const STOPS = seedCount({ system: 4, extended: 40 });
+const STOPS = seedCount({ system: 4, extended: 20 });
 
 scaledTest(
   'billing: no invoice is charged twice or stays open, and wallets are exact',

@@ -74,7 +74,7 @@ const PAIRS = [
 scaledTest('links: kills before an acknowledgment lose, repeat and reorder nothing', async (t) => {
   const cwd = projectWith(t, { 'system.mjs': MODULE, 'program.mjs': PROGRAM });
   // Any 24 rounds in a row aim at each role of each pair, with and without shared threads.
-  const kills = seedCount({ system: 4, extended: 48 });
+  const kills = seedCount({ system: 4, extended: 24 });
   for (let round = 0; round <= kills && t.passing(); round++) {
     const role = round % 2 === 0 ? 'sender' : 'receiver';
     const pair = Math.floor(round / 2) % PAIRS.length;

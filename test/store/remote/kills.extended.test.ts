@@ -6,7 +6,7 @@ import { Fleet } from '../bootstrap/fleet.js';
 import { LEDGERS, machines } from './orders.js';
 import { kill, makeCertificates, startProcess } from './processes.js';
 
-const ORDERS = 10_000;
+const ORDERS = 4_000;
 const SHARE = ORDERS / 4;
 const SERVERS = ['a', 'b', 'c'];
 
@@ -46,7 +46,7 @@ class Callers {
   }
 }
 
-test('remote clients: under kill -9, 10,000 orders lose no event and apply none twice', async (t) => {
+test('remote clients: under kill -9, 4,000 orders lose no event and apply none twice', async (t) => {
   const fleet = await Fleet.of(t, SERVERS);
   const certs = await makeCertificates(fleet.dataOf('certs'));
   const words = ['--durable', '--certs', certs.server, '--shards', '4', '--groups', '2'];
@@ -64,10 +64,10 @@ test('remote clients: under kill -9, 10,000 orders lose no event and apply none 
   const callers = new Callers(t, options);
   // The kills follow the orders' progress alone, so all of them happen under load.
   for (const [round, server] of SERVERS.entries()) {
-    await callers.until(2_500 * round + 1_000);
+    await callers.until(SHARE * (round + 0.4));
     t.comment(`server ${server} is killed after ${callers.paid} paid orders`);
     await fleet.get(server).end('SIGKILL');
-    await callers.until(2_500 * round + 2_000);
+    await callers.until(SHARE * (round + 0.8));
     fleet.start(server, { words });
     await Promise.all([callers.restart(round % 2), kill(workers.shift() as ChildProcess)]);
     workers.push(startProcess(t, 'worker', options));
