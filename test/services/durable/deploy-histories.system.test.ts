@@ -1,6 +1,6 @@
 /** Checks the four guarantees of a deploy on generated histories. `SEEDS` sets their number. */
-import { type Test, test } from 'tap';
-import { seedCount } from '../../repeats.js';
+import type { Test } from 'tap';
+import { scaledTest, seedsFrom, test } from '../../repeats.js';
 import { describeHistory, generateHistory, type History, shrink } from './histories/history.js';
 import { FOCUSES, type Focus } from './histories/releases.js';
 import { runHistory } from './histories/run.js';
@@ -41,11 +41,11 @@ async function check(t: Test, seed: number, focus: Focus = 'general'): Promise<v
   t.fail(`${name} breaks guarantee ${found.guarantee}: ${found.kind}`, { detail });
 }
 
-test('sim: generated histories of deploys keep the four guarantees', async (t) => {
+scaledTest('sim: generated histories of deploys keep the four guarantees', async (t) => {
   const first = Number(process.env['FIRST_SEED'] ?? 1_001);
-  const count = seedCount({ system: 24, extended: 200 });
-  for (let seed = first; seed < first + count; seed++)
+  for (const seed of seedsFrom(first, { system: 2 * FOCUSES.length, extended: 200 })) {
     await check(t, seed, FOCUSES[seed % FOCUSES.length]);
+  }
 });
 
 for (const [fault, seed] of Object.entries(SEEDS_OF_FAULTS)) {

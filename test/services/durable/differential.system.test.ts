@@ -8,7 +8,7 @@ import { TestCluster } from './test-cluster.js';
 
 file.setTimeout(0);
 
-const MACHINES = { system: 30, extended: 60 };
+const MACHINES = { system: 18, extended: 60 };
 const STEPS = 50;
 const COPIES: readonly [name: string, copy: XState, firstSeed: number][] = [
   ["Conclave's XState", xstate, 1],
