@@ -1,4 +1,5 @@
 /** Uses every command, port and entry point, in each form in which users get Conclave. */
+import { spawnSync } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -42,6 +43,10 @@ file.teardown(() => rmSync(temporary, { recursive: true, force: true }));
 
 async function useCommandsAndLibrary(t: Test, { project, entry }: Installation): Promise<void> {
   await useCommands(t, entry, join(project, 'commands'));
+  await useLibrary(t, project);
+}
+
+async function useLibrary(t: Test, project: string): Promise<void> {
   const cwd = join(project, 'library');
   mkdirSync(cwd);
   cpSync(new URL('./use-library.js', import.meta.url), join(cwd, 'main.js'));
@@ -59,8 +64,11 @@ if (HAS_REPEATS) {
     await useTools(t, installation.entry, join(clone, 'tools'));
   });
 
+  // It has the files of the tarball, so this checks only its command and its dependencies.
   scaledTest('a git URL works', { timeout: 0 }, async (t) => {
-    await useCommandsAndLibrary(t, await installGitUrl(clone, git));
+    const { project, entry } = await installGitUrl(clone, git);
+    t.match(await run(project, entry, 'charts', 'task'), /^<svg /);
+    await useLibrary(t, project);
   });
 }
 
@@ -72,8 +80,8 @@ scaledTest('a tarball works', { timeout: 0 }, async (t) => {
   await t.resolves(run(tarball, installation.entry, 'demo'));
 });
 
-// So the tools and the projects of `init` need tests in only one of the two forms. npm packs the
-// git URL, so this also shows that the tarball has the files that `npm pack` selects.
+// So the commands and the projects of `init` need tests in only one of the two forms. npm packs
+// the git URL, so this also shows that the tarball has the files that `npm pack` selects.
 repeatTest('a git URL and a tarball install the same files', async (t) => {
   const filesIn = (project: string) => fingerprint(join(project, 'node_modules/conclave'));
   t.same(filesIn(git), filesIn(tarball));
@@ -164,26 +172,28 @@ export const system = await ActorSystem.start({ network: { seed: 1 } });
 console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
 `;
   writeFileSync(join(tarball, 'use.mts'), source);
-  const program = ts.createProgram([join(tarball, 'use.mts')], {
+  const compilerOptions = {
     strict: true,
     exactOptionalPropertyTypes: true,
-    module: ts.ModuleKind.NodeNext,
-    moduleResolution: ts.ModuleResolutionKind.NodeNext,
-    target: ts.ScriptTarget.ES2025,
+    module: 'nodenext',
+    target: 'es2025',
     skipLibCheck: false,
     types: ['node'],
-    typeRoots: [join(ROOT, 'node_modules', '@types')],
-    outDir: tarball,
-  });
-  // The declarations of dependencies take long to check, and their errors are not ours.
-  const ours = program
-    .getSourceFiles()
-    .filter(({ fileName }) => !/node_modules\/(?!conclave\/)|\/lib\.[^/]*\.d\.ts$/.test(fileName));
+    typeRoots: [join(ROOT, 'node_modules/@types')],
+  };
+  const config = { compilerOptions, files: ['use.mts'] };
+  writeFileSync(join(tarball, 'tsconfig.json'), JSON.stringify(config));
+  const tsc = join(ROOT, 'node_modules/typescript-7/bin/tsc');
+  const { stdout } = spawnSync(process.execPath, [tsc, '--listFiles'], { cwd: tarball });
+  const printed = `${stdout}`.split('\n');
+  const ours = printed.filter((it) => /node_modules\/conclave\/.*\.d\.ts$/.test(it));
   t.ok(ours.length > subpaths.length, 'the declarations have been found');
-  const problems = [...program.getOptionsDiagnostics(), ...program.emit().diagnostics]
-    .concat(ours.flatMap((file) => [...ts.getPreEmitDiagnostics(program, file)]))
-    .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'));
-  t.same(problems, []);
+  // The type errors in the declarations of dependencies are not ours.
+  const foreign = /node_modules\/(?!conclave\/).*error TS2/;
+  t.same(
+    printed.filter((it) => it.includes('error TS') && !foreign.test(it)),
+    [],
+  );
 });
 
 test('the main entry point loads the simulator only when it is called', async (t) => {
