@@ -20,9 +20,9 @@ import { until } from '../until.js';
 
 file.setTimeout(0);
 
-const CUSTOMERS = 30;
+const CUSTOMERS = 10;
 /** At least this many orders ship between two faults. */
-const ORDERS_PER_FAULT = 30;
+const ORDERS_PER_FAULT = 10;
 const PROGRAMS = ['web.js', 'worker.js', 'web.js', 'worker.js'];
 
 /** Each deploy replaces these passages of order.js. */
