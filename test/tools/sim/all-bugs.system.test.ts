@@ -1,7 +1,8 @@
 /**
  * Fails if an injected bug escapes, as `conclave sim --bug all` does. To save time, each bug first
  * runs with its seed in `bug-seeds.json`. `UPDATE=1` rewrites that file after a scenario changes.
- * The system suite checks a quarter of the bugs (`rotation.ts`), and the extended suite all.
+ * The system suite checks a quarter of the bugs (`rotation.ts`) outside of `SLOW_SCENARIOS`, and
+ * the extended suite checks all.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
@@ -19,7 +20,9 @@ file.setTimeout(0);
 const FILE = new URL('../../../../test/tools/sim/bug-seeds.json', import.meta.url);
 const SEEDS = Array.from({ length: BUG_SEEDS.last }, (_, at) => at + 1);
 const IS_UPDATE = process.env['UPDATE'] === '1';
-const isChecked = HAS_REPEATS || IS_UPDATE ? () => true : rotation(file, 4);
+const SLOW_SCENARIOS = ['entries', 'servers', 'shards'];
+const HAS_ALL = HAS_REPEATS || IS_UPDATE;
+const isChecked = HAS_ALL ? () => true : rotation(file, 4);
 /** The bugs that seed 1 does not catch. */
 const known: Record<string, number | undefined> = JSON.parse(readFileSync(FILE, 'utf8'));
 const found: Record<string, number> = {};
@@ -40,6 +43,7 @@ function failureOf(task: SeedTask) {
 
 for (const scenario of [...SCENARIOS, ...LABS]) {
   const { name, bugs, caughtBy } = scenario;
+  if (SLOW_SCENARIOS.includes(name) && !HAS_ALL) continue;
   for (const bug of Object.keys(bugs).filter((_, at) => isChecked(at))) {
     if (LABS.includes(scenario) && inherited.has(bug)) continue;
     test(`${name}: the injected bug '${bug}' is caught`, async (t) => {
