@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { t as file } from 'tap';
 import { removeLeftovers } from '../../bench/framework/leftovers.js';
 import { BENCHMARKS } from '../../bench/registry.js';
-import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../repeats.js';
+import { firstOrRest, HAS_REPEATS, scaledTest, test } from '../repeats.js';
 import { rotation } from '../rotation.js';
 import { MAIN } from '../tools/cli/child.js';
 import { until } from '../until.js';
@@ -16,14 +16,14 @@ import { processesIn, serversIn } from './processes.js';
 file.setTimeout(0);
 
 /** One starts servers, and the other blocks its thread and writes to the working directory. */
-const SAMPLE = ['restart', 'disk-log'];
+const ALWAYS = ['restart', 'disk-log'];
 
-const OTHERS = BENCHMARKS.map((it) => it.name).filter((it) => !SAMPLE.includes(it));
+const OTHERS = BENCHMARKS.map((it) => it.name).filter((it) => !ALWAYS.includes(it));
 const isInTurn = HAS_REPEATS ? rotation(file, 4) : () => false;
-const NAMES = [...(HAS_SAMPLE ? SAMPLE : []), ...OTHERS.filter((_, at) => isInTurn(at))];
 const CASES = [
-  ...NAMES.map((name) => [name, 'SIGINT'] as const),
-  ...(HAS_SAMPLE ? [['restart', 'SIGKILL'] as const] : []),
+  ...firstOrRest(ALWAYS).map((name) => [name, 'SIGINT'] as const),
+  ...OTHERS.filter((_, at) => isInTurn(at)).map((name) => [name, 'SIGINT'] as const),
+  ...(HAS_REPEATS ? [['restart', 'SIGKILL'] as const] : []),
 ];
 
 for (const [name, signal] of CASES) {
@@ -46,8 +46,8 @@ for (const [name, signal] of CASES) {
     });
     const hasServer = () => serversIn(directory).length > 0;
     const hasLocalDirectory = () => readdirSync(directory).length > 1;
-    const hasThreeSteps = () => stderr.split(`${name}: `).length > 3;
-    await until(() => hasServer() || hasLocalDirectory() || hasThreeSteps());
+    const hasTwoSteps = () => stderr.split(`${name}: `).length > 2;
+    await until(() => hasServer() || hasLocalDirectory() || hasTwoSteps());
     process.kill(-(child.pid as number), signal);
     t.same(await exited, signal === 'SIGINT' ? [130, null] : [null, signal], stderr);
     // Without its supervisor, the benchmark cleans up by itself.
