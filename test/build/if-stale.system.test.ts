@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { t as file } from 'tap';
 import { ROOT } from '../installation/forms.js';
-import { firstOrRest, isSelected, scaledTest, test } from '../repeats.js';
+import { firstOrRest, isSelected, repeatTest, scaledTest, test } from '../repeats.js';
 
 file.setTimeout(0);
 const UNTIMED = { timeout: 0 };
@@ -94,7 +94,7 @@ scaledTest('every script that needs the build stops at a compile error', UNTIMED
   t.equal((await start()).stdout, '2\n', 'the output of the failed build is replaced');
 });
 
-test('npm pack builds first, and leaves package.json unchanged', UNTIMED, async (t) => {
+repeatTest('npm pack builds first, and leaves package.json unchanged', UNTIMED, async (t) => {
   save('"text"');
   await t.rejects(shell('npm pack --dry-run'), { message: /The build failed/ });
   t.same(JSON.parse(fs.readFileSync(at('package.json'), 'utf8')), jsonOf('package.json'));
@@ -118,7 +118,7 @@ test('the package has source maps with their sources', UNTIMED, async (t) => {
   t.notMatch((await shell('tar tzf *.tgz')).stdout, 'value.d.ts', 'no unreachable declaration');
 });
 
-test('npm install --global refuses a git URL, and gives the reason', UNTIMED, async (t) => {
+repeatTest('npm install --global refuses a git URL, and gives the reason', UNTIMED, async (t) => {
   for (const path of ['build', 'src']) fs.cpSync(at(path), at(`git/${path}`), { recursive: true });
   write('git/package.json', JSON.stringify({ name: 'conclave', version: '1.0.0', scripts }));
   const commit = 'git -c user.name=Test -c user.email=test@example.com commit --no-gpg-sign -m a';
@@ -144,17 +144,21 @@ test('only the scripts that need the tests build them', UNTIMED, async (t) => {
   for (const script of Object.values<string>(scripts)) t.notMatch(script, /mjs dist\/test/);
 });
 
-test('the first build of the tests does not compile the product again', UNTIMED, async (t) => {
-  fs.rmSync(at('dist'), { recursive: true });
-  write('test/a.ts', "export { value } from '../machines/value.js';");
-  await start();
-  fs.utimesSync(at('dist/machines/value.js'), 1, 1);
-  await shell(scripts.build);
-  t.ok(fs.existsSync(at('dist/test/a.js')));
-  t.equal(fs.statSync(at('dist/machines/value.js')).mtimeMs, 1000);
-});
+repeatTest(
+  'the first build of the tests does not compile the product again',
+  UNTIMED,
+  async (t) => {
+    fs.rmSync(at('dist'), { recursive: true });
+    write('test/a.ts', "export { value } from '../machines/value.js';");
+    await start();
+    fs.utimesSync(at('dist/machines/value.js'), 1, 1);
+    await shell(scripts.build);
+    t.ok(fs.existsSync(at('dist/test/a.js')));
+    t.equal(fs.statSync(at('dist/machines/value.js')).mtimeMs, 1000);
+  },
+);
 
-test("an unchanged test is checked against the product's new types", UNTIMED, async (t) => {
+repeatTest("an unchanged test is checked against the product's new types", UNTIMED, async (t) => {
   save('2', 'export type Old = 1;');
   write('test/a.ts', "export type { Old } from '../machines/value.js';");
   await shell(scripts.build);
@@ -163,7 +167,7 @@ test("an unchanged test is checked against the product's new types", UNTIMED, as
   await t.rejects(shell(scripts.build), { code: 1, stderr: /test\/a\.ts.*TS2305/ });
 });
 
-test('builds with and without the tests can alternate', UNTIMED, async (t) => {
+repeatTest('builds with and without the tests can alternate', UNTIMED, async (t) => {
   write('test/a.ts', 'export {};');
   await shell(scripts.prepare, { CONCLAVE_BUILD_TESTS: '1' });
   t.ok(fs.existsSync(at(OUTPUTS.tap)));
@@ -208,7 +212,7 @@ scaledTest(
   },
 );
 
-test('undoing an edit after a killed compiler restores the output', UNTIMED, async (t) => {
+repeatTest('undoing an edit after a killed compiler restores the output', UNTIMED, async (t) => {
   fs.renameSync(at('node_modules'), at('packages'));
   const killed = `require('fs').writeFileSync('dist/machines/value.js', 'export const val');
     process.kill(process.pid, 'SIGKILL');`;
@@ -278,7 +282,7 @@ test('unused code in a test fails the check, but not the build', UNTIMED, async 
   fs.rmSync(at('test/a.ts'));
 });
 
-test('unused code fails the check, but not the build', UNTIMED, async (t) => {
+repeatTest('unused code fails the check, but not the build', UNTIMED, async (t) => {
   const unused = `import { value as a, value as b } from './value.js';
     const c = (d: number) => 1; type E = 1; const { f, g } = { f: 1, g: 1 };`;
   save('5', unused);

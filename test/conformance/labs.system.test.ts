@@ -1,4 +1,4 @@
-import { test } from 'tap';
+import { HAS_REPEATS, HAS_SAMPLE, test } from '../repeats.js';
 import { LAB_TESTS } from './labs.js';
 import { runOneSeed } from './one-seed.js';
 
@@ -10,4 +10,8 @@ test('labs: a seed gives the same trace hash in the first run and a later one', 
   t.end();
 });
 
-runOneSeed(({ lab }) => lab === 'raft' || lab === 'mr');
+runOneSeed(({ lab, name }) => {
+  // `UnreliableChurn` repeats this test with more faults.
+  const isInSuite = name === 'ReliableChurn' ? HAS_REPEATS : HAS_SAMPLE;
+  return (lab === 'raft' || lab === 'mr') && isInSuite;
+});

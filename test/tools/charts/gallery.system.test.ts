@@ -2,9 +2,10 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
-import tap, { type Test, test } from 'tap';
+import tap, { type Test } from 'tap';
 import { raftMachine } from '../../../machines/raft/machine.js';
 import { chartModel, toGallery } from '../../../src/tools/charts/index.js';
+import { repeatTest, test } from '../../repeats.js';
 import { runHere } from '../cli/in-process.js';
 import { inChromium, openBrowser, reload, waitUntil } from '../viz/chromium.js';
 import { click, isInView } from '../viz/controls.js';
@@ -104,7 +105,7 @@ test('gallery: the keyboard opens, searches, zooms, pans and fits', inChromium, 
   await waitUntil(page, `${SHEET}.scrollTop > ${top}`);
 });
 
-test('gallery: fits a phone, where fingers open, zoom and pan', inChromium, async (t) => {
+repeatTest('gallery: fits a phone, where fingers open, zoom and pan', inChromium, async (t) => {
   const page = await open(t, { viewport: { width: 390, height: 844 }, hasTouch: true });
   const scale = (await boxOf(page)).width / Number(await page.getAttribute('.chart', 'width'));
   t.ok(await isInView(page, '.chart'));
@@ -132,17 +133,21 @@ test('gallery: fits a phone, where fingers open, zoom and pan', inChromium, asyn
   await waitUntil(page, `${SHEET}.scrollLeft < ${left}`);
 });
 
-test('gallery: a reload keeps the view, and the playground link works', inChromium, async (t) => {
-  const out = join(t.testdir(), 'my charts');
-  await runHere(['charts', 'raft', 'task', '--format', 'html', '--out', out]);
-  const page = await newPage(t);
-  await page.goto(`${pathToFileURL(join(out, 'index.html'))}#task`);
-  await click(page, 'full view');
-  await page.locator(`#task ${FULL_VIEW}`).waitFor();
-  await click(page, 'Zoom the chart in');
-  const before = await boxOf(page);
-  await reload(page);
-  t.same(await boxOf(page), before);
-  await page.getByRole('link', { name: 'Playground' }).click();
-  await page.locator('svg.cluster').waitFor();
-});
+repeatTest(
+  'gallery: a reload keeps the view, and the playground link works',
+  inChromium,
+  async (t) => {
+    const out = join(t.testdir(), 'my charts');
+    await runHere(['charts', 'raft', 'task', '--format', 'html', '--out', out]);
+    const page = await newPage(t);
+    await page.goto(`${pathToFileURL(join(out, 'index.html'))}#task`);
+    await click(page, 'full view');
+    await page.locator(`#task ${FULL_VIEW}`).waitFor();
+    await click(page, 'Zoom the chart in');
+    const before = await boxOf(page);
+    await reload(page);
+    t.same(await boxOf(page), before);
+    await page.getByRole('link', { name: 'Playground' }).click();
+    await page.locator('svg.cluster').waitFor();
+  },
+);

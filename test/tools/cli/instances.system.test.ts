@@ -1,8 +1,9 @@
 /** `conclave instances` against running services. */
 import { EventEmitter, once } from 'node:events';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { assign, createMachine, fromPromise, sendTo } from 'xstate';
 import { connectDurable, instanceRef, startDurable } from '../../../src/entry/durable.js';
+import { repeatTest, test } from '../../repeats.js';
 import { scratchDirectory } from '../../services/mapreduce/engine.js';
 import { Fleet } from '../../store/bootstrap/fleet.js';
 import { makeCertificates } from '../../store/remote/processes.js';
@@ -171,7 +172,7 @@ test('instances: bad input is refused with advice', async (t) => {
   await t.rejects(runHere(['instances', 'list', 'm', '--data', `${dataDir}/x`]), /does not exist/);
 });
 
-test('instances: a message to a misspelled machine can be found and deleted', async (t) => {
+repeatTest('instances: a message to a misspelled machine can be found and deleted', async (t) => {
   const dataDir = scratchDirectory(t);
   const post = (machine: string) =>
     sendTo(instanceRef(machine, '1', { create: true }), { type: 'add' });
@@ -209,41 +210,46 @@ test('instances: a message to a misspelled machine can be found and deleted', as
   });
 });
 
-test('instances: retry takes a filter or --all, and skip needs --force for a result', async (t) => {
-  const broken = new Set(['promise', 'step', 'hopeless']);
-  const machine = createMachine({
-    context: ({ input }) => ({ cause: input }),
-    initial: 'paying',
-    states: {
-      paying: {
-        invoke: {
-          src: fromPromise(async ({ input }) => input === 'promise' && broken.has(input) && fail()),
-          input: ({ context }) => context['cause'],
-          onDone: {
-            target: 'paid',
-            actions: ({ context }) => broken.has(context['cause']) && fail(),
+repeatTest(
+  'instances: retry takes a filter or --all, and skip needs --force for a result',
+  async (t) => {
+    const broken = new Set(['promise', 'step', 'hopeless']);
+    const machine = createMachine({
+      context: ({ input }) => ({ cause: input }),
+      initial: 'paying',
+      states: {
+        paying: {
+          invoke: {
+            src: fromPromise(
+              async ({ input }) => input === 'promise' && broken.has(input) && fail(),
+            ),
+            input: ({ context }) => context['cause'],
+            onDone: {
+              target: 'paid',
+              actions: ({ context }) => broken.has(context['cause']) && fail(),
+            },
           },
         },
+        paid: { initial: 'packing', states: { packing: {} } },
       },
-      paid: { initial: 'packing', states: { packing: {} } },
-    },
-  });
-  const dataDir = scratchDirectory(t);
-  const options = { ...OPTIONS, machines: { m: machine }, repeatActions: true };
-  await using durable = await startDurable({ ...options, dataDir, attach: true, replicas: 1 });
-  const causes = ['hopeless', 'promise', 'promise', 'promise', ...Array(110).fill('step')];
-  await Promise.all(causes.map((input, id) => durable.create('m', `${id}`, { input })));
-  await until(async () => !(await durable.count('m')).states['paying']);
-  const { states } = await durable.count('m');
-  t.strictSame(states, { paying: 0, paid: 0, 'paid.packing': 0 });
-  broken.delete('promise');
-  broken.delete('step');
-  const run = commandFor(['--data', dataDir]);
-  t.match(await run('retry m --all --state paid'), { code: 0, continued: 0 });
-  t.match(await run('retry m --status failed --limit 2'), { code: 0, continued: 2 });
-  t.match(await durable.count('m'), { failed: 1, suspended: 111 });
-  const failures = { length: 1, 0: { id: '0', error: /a bug/ } };
-  t.match(await run('retry m --all'), { code: 1, continued: 111, untried: 0, failures });
-  t.match(await run('skip m 0'), { code: 1, error: { code: 'REFUSED', message: /--force/ } });
-  t.match(await run('skip m 0 --force'), { code: 0, status: 'failed' });
-});
+    });
+    const dataDir = scratchDirectory(t);
+    const options = { ...OPTIONS, machines: { m: machine }, repeatActions: true };
+    await using durable = await startDurable({ ...options, dataDir, attach: true, replicas: 1 });
+    const causes = ['hopeless', 'promise', 'promise', 'promise', ...Array(110).fill('step')];
+    await Promise.all(causes.map((input, id) => durable.create('m', `${id}`, { input })));
+    await until(async () => !(await durable.count('m')).states['paying']);
+    const { states } = await durable.count('m');
+    t.strictSame(states, { paying: 0, paid: 0, 'paid.packing': 0 });
+    broken.delete('promise');
+    broken.delete('step');
+    const run = commandFor(['--data', dataDir]);
+    t.match(await run('retry m --all --state paid'), { code: 0, continued: 0 });
+    t.match(await run('retry m --status failed --limit 2'), { code: 0, continued: 2 });
+    t.match(await durable.count('m'), { failed: 1, suspended: 111 });
+    const failures = { length: 1, 0: { id: '0', error: /a bug/ } };
+    t.match(await run('retry m --all'), { code: 1, continued: 111, untried: 0, failures });
+    t.match(await run('skip m 0'), { code: 1, error: { code: 'REFUSED', message: /--force/ } });
+    t.match(await run('skip m 0 --force'), { code: 0, status: 'failed' });
+  },
+);

@@ -1,8 +1,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import type { Output } from '../../../src/tools/cli/output.js';
 import { loadCharts } from '../../../src/tools/cli/player/load-charts.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { conclaveHere } from './in-process.js';
 import { type Files, projectWith } from './user-project.js';
 
@@ -151,8 +152,8 @@ const HELPERS = {
   'if (x.isBeta || process.env.BETA) x.log();': /^[^\n]*for real[^\n]*\n$/,
 };
 
-for (const [helper, warning] of Object.entries(HELPERS)) {
-  test(`charts: after a failed real load, reports the effect of "${helper}"`, async (t) => {
+for (const [helper, warning] of firstOrRest(Object.entries(HELPERS))) {
+  scaledTest(`charts: after a failed real load, reports the effect of "${helper}"`, async (t) => {
     const { code, stderr } = await draw(t, {
       'wizard.ts': `import { x } from 'gone'; import { pagesOf } from './pages'; x.start();
         export default createMachine({ initial: 'intro', states: { intro: {}, ...pagesOf(x) } });`,

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { until } from '../../until.js';
 import { conclave } from './child.js';
 import { runHere } from './in-process.js';
@@ -52,21 +53,24 @@ test('mapreduce: an invalid job is refused with advice, and creates no files', a
   t.notOk(existsSync(at('out')));
 });
 
-test('mapreduce: an app is shown by name or path, and an empty pattern is valid', async (t) => {
-  const cwd = workshop(t, {
-    ...BOOKS,
-    'a b.mjs': 'export const map = () => []; export const reduce = () => "";',
-  });
-  const [module, whole, grep] = await Promise.all([
-    conclave(['mapreduce', './a b.mjs', 'in', '--out', 'o1', '--reduces', '1'], { cwd }),
-    conclave(['mapreduce', './a b.mjs', 'in', '--out', 'o2', '--skip-bad-records'], { cwd }),
-    conclave(['mapreduce', 'grep', 'in', '--pattern', '', '--out', 'o3', '--quiet'], { cwd }),
-  ]);
-  t.match(module, { code: 0, stdout: /^\/.*\/a b\.mjs: 2 files/ });
-  t.match(whole, { code: 2, stderr: /^error: \/.*\/a b\.mjs takes whole files/ });
-  t.match(grep, { code: 0, stdout: '', stderr: '' });
-  t.same(outputOf(join(cwd, 'o3')), ['in/a.txt:1 the cat and the dog', 'in/b.txt:1 the end']);
-});
+repeatTest(
+  'mapreduce: an app is shown by name or path, and an empty pattern is valid',
+  async (t) => {
+    const cwd = workshop(t, {
+      ...BOOKS,
+      'a b.mjs': 'export const map = () => []; export const reduce = () => "";',
+    });
+    const [module, whole, grep] = await Promise.all([
+      conclave(['mapreduce', './a b.mjs', 'in', '--out', 'o1', '--reduces', '1'], { cwd }),
+      conclave(['mapreduce', './a b.mjs', 'in', '--out', 'o2', '--skip-bad-records'], { cwd }),
+      conclave(['mapreduce', 'grep', 'in', '--pattern', '', '--out', 'o3', '--quiet'], { cwd }),
+    ]);
+    t.match(module, { code: 0, stdout: /^\/.*\/a b\.mjs: 2 files/ });
+    t.match(whole, { code: 2, stderr: /^error: \/.*\/a b\.mjs takes whole files/ });
+    t.match(grep, { code: 0, stdout: '', stderr: '' });
+    t.same(outputOf(join(cwd, 'o3')), ['in/a.txt:1 the cat and the dog', 'in/b.txt:1 the end']);
+  },
+);
 
 test('mapreduce: a job that fails names the task, the input and the cause', async (t) => {
   const cwd = workshop(t, {
@@ -81,21 +85,24 @@ export const reduce = () => '';`,
   t.same(readdirSync(cwd).sort(), ['bad.mjs', 'in'], 'nothing is left');
 });
 
-test('mapreduce: an app that V8 aborts fails its job in one line and leaves nothing', async (t) => {
-  const cwd = workshop(t, {
-    ...BOOKS,
-    'hoard.mjs': `export const map = () => { 'ab '.repeat(1e8).match(/\\w+/g); };
+repeatTest(
+  'mapreduce: an app that V8 aborts fails its job in one line and leaves nothing',
+  async (t) => {
+    const cwd = workshop(t, {
+      ...BOOKS,
+      'hoard.mjs': `export const map = () => { 'ab '.repeat(1e8).match(/\\w+/g); };
 export const reduce = () => '';`,
-  });
-  const job = ['mapreduce', './hoard.mjs', 'in/a.txt', '--max-attempts', '2', '--json'];
-  const failed = await conclave(job, { cwd });
-  t.match(failed, { code: 1, signal: null });
-  t.match(failed.stderr, /^error: map task 0 .*failed 2 times: .*out of memory.*--memory.*\n$/);
-  t.match(JSON.parse(failed.stdout), { error: { code: 'JOB_FAILED' } });
-  t.same(readdirSync(cwd).sort(), ['hoard.mjs', 'in'], 'nothing is left');
-});
+    });
+    const job = ['mapreduce', './hoard.mjs', 'in/a.txt', '--max-attempts', '2', '--json'];
+    const failed = await conclave(job, { cwd });
+    t.match(failed, { code: 1, signal: null });
+    t.match(failed.stderr, /^error: map task 0 .*failed 2 times: .*out of memory.*--memory.*\n$/);
+    t.match(JSON.parse(failed.stdout), { error: { code: 'JOB_FAILED' } });
+    t.same(readdirSync(cwd).sort(), ['hoard.mjs', 'in'], 'nothing is left');
+  },
+);
 
-test('mapreduce: when the job is killed its processes end by themselves', async (t) => {
+repeatTest('mapreduce: when the job is killed its processes end by themselves', async (t) => {
   const cwd = workshop(t, {
     ...BOOKS,
     'endless.mjs': `import { writeFileSync, renameSync } from 'node:fs';
@@ -148,12 +155,15 @@ export const reduce = () => '';`,
   t.same(readdirSync(cwd).sort(), ['in', 'slow.mjs'], 'no output, no temporary file');
 });
 
-test('mapreduce: a module that maps whole files receives CR unchanged, with a warning', async (t) => {
-  const app = `
+repeatTest(
+  'mapreduce: a module that maps whole files receives CR unchanged, with a warning',
+  async (t) => {
+    const app = `
 export const map = (file, text) => text.split('\\r').map((segment) => [segment, 1]);
 export const reduce = (key, values) => values.length;`;
-  const cwd = workshop(t, { 'app.mjs': app, 'in/a': 'MSH\rOBX', 'in/b': '\ufeffMSH\rPID' });
-  const { stderr } = await conclave(['mapreduce', './app.mjs', 'in', '--reduces=1'], { cwd });
-  t.same(outputOf(join(cwd, 'mr-out')), ['MSH 2', 'OBX 1', 'PID 1']);
-  t.same(stderr.match(/\S+ has CR line endings/g), ['in/a has CR line endings']);
-});
+    const cwd = workshop(t, { 'app.mjs': app, 'in/a': 'MSH\rOBX', 'in/b': '\ufeffMSH\rPID' });
+    const { stderr } = await conclave(['mapreduce', './app.mjs', 'in', '--reduces=1'], { cwd });
+    t.same(outputOf(join(cwd, 'mr-out')), ['MSH 2', 'OBX 1', 'PID 1']);
+    t.same(stderr.match(/\S+ has CR line endings/g), ['in/a has CR line endings']);
+  },
+);

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'tap';
 import { connectDurable, connectStore } from '../../../src/entry/lazy.js';
+import { repeatTest, test } from '../../repeats.js';
 import { ask, Fleet, freePorts, ServerProcess } from '../../store/bootstrap/fleet.js';
 import { machines } from '../../store/remote/orders.js';
 import { until } from '../../until.js';
@@ -42,49 +42,55 @@ test('serve --store: it has admin commands and metrics, and refuses other client
   }
 });
 
-test('serve --store --memory: it leaves no files, and counts keys and watchers', async (t) => {
-  const folder = t.testdir();
-  let ready = '';
-  let stop = (): void => {};
-  const line = 'serve --store --memory --port 0 --peer-port 0 --health-port 0 --groups 2 --json';
-  const ended = conclave(line.split(' '), {
-    cwd: folder,
-    env: { TMPDIR: folder, NODE_DISABLE_COMPILE_CACHE: '1' },
-    onStdout: (text, kill) => {
-      stop = () => kill('SIGTERM');
-      ready = text;
-    },
-  });
-  t.teardown(() => stop());
-  await until(() => ready !== '');
-  const addresses = JSON.parse(ready);
-  await using store = await connectStore({ servers: [addresses.store] });
-  const clerk = store.clerk();
-  for (const key of 'abcde') await clerk.put(key, 'v');
-  const watches = ['', '', '{a}'].map((prefix) => clerk.watch({ prefix }));
-  for (const watch of watches) await watch.next();
-  await watches[0]?.return?.();
-  await until(async () => {
-    const metrics = await (await fetch(`http://${addresses.health}/metrics`)).text();
-    const sumOf = (pattern: RegExp) =>
-      [...metrics.matchAll(pattern)].reduce((sum, [, count]) => sum + Number(count), 0);
-    const keys = sumOf(/^conclave_keys\S* (\d+)$/gm);
-    return keys === 5 && sumOf(/^conclave_watchers\S* (\d+)$/gm) === 2;
-  });
-  stop();
-  t.has(await ended, { code: 0 });
-  t.same(readdirSync(folder), []);
-});
+repeatTest(
+  'serve --store --memory: it leaves no files, and counts keys and watchers',
+  async (t) => {
+    const folder = t.testdir();
+    let ready = '';
+    let stop = (): void => {};
+    const line = 'serve --store --memory --port 0 --peer-port 0 --health-port 0 --groups 2 --json';
+    const ended = conclave(line.split(' '), {
+      cwd: folder,
+      env: { TMPDIR: folder, NODE_DISABLE_COMPILE_CACHE: '1' },
+      onStdout: (text, kill) => {
+        stop = () => kill('SIGTERM');
+        ready = text;
+      },
+    });
+    t.teardown(() => stop());
+    await until(() => ready !== '');
+    const addresses = JSON.parse(ready);
+    await using store = await connectStore({ servers: [addresses.store] });
+    const clerk = store.clerk();
+    for (const key of 'abcde') await clerk.put(key, 'v');
+    const watches = ['', '', '{a}'].map((prefix) => clerk.watch({ prefix }));
+    for (const watch of watches) await watch.next();
+    await watches[0]?.return?.();
+    await until(async () => {
+      const metrics = await (await fetch(`http://${addresses.health}/metrics`)).text();
+      const sumOf = (pattern: RegExp) =>
+        [...metrics.matchAll(pattern)].reduce((sum, [, count]) => sum + Number(count), 0);
+      const keys = sumOf(/^conclave_keys\S* (\d+)$/gm);
+      return keys === 5 && sumOf(/^conclave_watchers\S* (\d+)$/gm) === 2;
+    });
+    stop();
+    t.has(await ended, { code: 0 });
+    t.same(readdirSync(folder), []);
+  },
+);
 
-test('serve: both ports of a Redis server refuse connectStore without a timeout', async (t) => {
-  const fleet = await Fleet.of(t, ['a'], '--replicas', '1');
-  const port = await fleet.start('a').ready();
-  await t.rejects(connectStore({ servers: [`127.0.0.1:${port}`] }), NOT_A_PEER_PORT);
-  await t.rejects(connectStore({ servers: [fleet.list] }), {
-    code: 'REFUSED',
-    message: /'redis' store: use a Redis client/,
-  });
-});
+repeatTest(
+  'serve: both ports of a Redis server refuse connectStore without a timeout',
+  async (t) => {
+    const fleet = await Fleet.of(t, ['a'], '--replicas', '1');
+    const port = await fleet.start('a').ready();
+    await t.rejects(connectStore({ servers: [`127.0.0.1:${port}`] }), NOT_A_PEER_PORT);
+    await t.rejects(connectStore({ servers: [fleet.list] }), {
+      code: 'REFUSED',
+      message: /'redis' store: use a Redis client/,
+    });
+  },
+);
 
 test('serve --store: flags of the other kinds are refused', async (t) => {
   await t.rejects(runHere(['serve', '--store', '--durable']), /cannot be combined/);

@@ -1,11 +1,12 @@
 /** Each check here also fails on correct code if the shrinker removes the wrong operation. */
 import assert from 'node:assert';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { assign, createMachine } from 'xstate';
 import { durableScenario } from '../../../src/tools/durable-sim/scenario.js';
 import { replicatedScenario } from '../../../src/tools/replicated-sim/scenario.js';
 import { shrink } from '../../../src/tools/sim/shrink.js';
 import { type Scenario, simulate } from '../../../src/tools/sim-api/index.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 
 const EMPTY = { isOpen: false, stock: 0, bought: 0, sold: 0 };
 type Shop = typeof EMPTY;
@@ -88,11 +89,11 @@ function checkShrinking(t: Test, scenarioOf: (version: Version) => Scenario, mos
   t.end();
 }
 
-for (const [name, check] of Object.entries(CHECKS)) {
-  test(`shrink: keeps the failure of a state machine whose invariant ${name}`, (t) => {
+for (const [name, check] of firstOrRest(Object.entries(CHECKS))) {
+  scaledTest(`shrink: keeps the failure of a state machine whose invariant ${name}`, (t) => {
     checkShrinking(t, (version) => stateMachine(check, version), 3);
   });
-  test(`shrink: keeps the failure of a workflow whose invariant ${name}`, (t) => {
+  scaledTest(`shrink: keeps the failure of a workflow whose invariant ${name}`, (t) => {
     checkShrinking(t, (version) => workflow(check, version), 4);
   });
 }

@@ -1,7 +1,8 @@
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { drawPlan } from '../../../src/tools/scenarios/shards/plan.js';
 import { shardsScenarioWith } from '../../../src/tools/scenarios/shards/shards.js';
 import { simulate } from '../../../src/tools/sim-api/index.js';
+import { repeatTest, test } from '../../repeats.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Simulations always end, so a busy machine needs no timeout. */
@@ -25,7 +26,7 @@ test('shards: nothing is lost, repeated or served twice by a move (S13-S16, S20-
   t.end();
 });
 
-test('shards: clients and moves find a group after its members change', (t) => {
+repeatTest('shards: clients and moves find a group after its members change', (t) => {
   // Seed 11: what a leader had asked was not asked of the new members. Seed 14: a client kept to
   // those that had been members. Seed 39: a group had left, with shards to give.
   for (const seed of [11, 14, 39]) {
@@ -35,7 +36,7 @@ test('shards: clients and moves find a group after its members change', (t) => {
   t.end();
 });
 
-test('shards: a join that failed under faults succeeds after them', (t) => {
+repeatTest('shards: a join that failed under faults succeeds after them', (t) => {
   const options = { scenario: FULL, seed: 795, nodes: 3, durationMicros: 10_000_000 };
   t.same(simulate(options).violations, [], 'SEED=795');
   t.end();

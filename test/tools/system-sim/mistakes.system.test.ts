@@ -7,7 +7,7 @@ import { requireSystem } from '../../../src/services/system/load.js';
 import { runSeed } from '../../../src/tools/cli/run-seed.js';
 import { SEARCH_SEEDS, searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { ROOT } from '../../docs/documents.js';
-import { firstOrRest, scaledTest, seedCount } from '../../repeats.js';
+import { firstOrRest, HAS_REPEATS, scaledTest, seedCount } from '../../repeats.js';
 import { projectWith } from '../cli/user-project.js';
 import { MISTAKES } from './mistakes.js';
 
@@ -25,17 +25,20 @@ async function search(t: Test, source: string, seeds: number, first = 1) {
 }
 
 for (const [file, mistakes] of Object.entries(MISTAKES)) {
+  const isExample = file.startsWith('examples/');
+  if (!isExample && !HAS_REPEATS) continue;
   const source = readFileSync(join(ROOT, file), 'utf8');
 
   scaledTest(`search: ${file} passes`, async (t) => {
     // Users run the default search on the examples. A fixture is only the control of its mistakes.
-    const extended = file.startsWith('examples/') ? SEARCH_SEEDS : 250;
+    const extended = isExample ? SEARCH_SEEDS : 250;
     t.equal(await search(t, source, seedCount({ system: 20, extended })), undefined);
   });
 
   // `requests.system.test.ts` checks the stories of these mistakes.
   if (file === 'examples/checkout.ts') continue;
-  for (const [name, { edit, step, firstSeed }] of firstOrRest(Object.entries(mistakes))) {
+  const cases = Object.entries(mistakes);
+  for (const [name, { edit, step, firstSeed }] of isExample ? firstOrRest(cases) : cases) {
     scaledTest(`search: the story shows the faulty step if ${name}`, async (t) => {
       t.match(await search(t, source.replace(...edit), SEARCH_SEEDS, firstSeed), step);
     });

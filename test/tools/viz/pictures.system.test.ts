@@ -1,7 +1,7 @@
 /** The pictures of the example job and the example store, and their lessons, in a browser. */
 import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
-import { repeatTest, test } from '../../repeats.js';
+import { firstOrRest, repeatTest, scaledTest, test } from '../../repeats.js';
 import { inChromium, PAGE, sharedBrowser } from './chromium.js';
 import { advance, advanceUntil, click } from './controls.js';
 
@@ -96,8 +96,8 @@ const LESSONS = {
   'Shard migration': ['.cart', '.you', '.copy.installing', '', '.copy.frozen', '', 'svg.chart', ''],
 };
 
-for (const [tab, added] of Object.entries(LESSONS)) {
-  test(`${tab}: its lesson shows each thing when it introduces it`, inChromium, async (t) => {
+for (const [tab, added] of firstOrRest(Object.entries(LESSONS))) {
+  scaledTest(`${tab}: its lesson shows each thing when it introduces it`, inChromium, async (t) => {
     const page = await open(t, tab);
     await page.setViewportSize({ width: 375, height: 667 });
     // The first click dismisses the offer to a new visitor.

@@ -1,7 +1,6 @@
 /** The page of a system with many actors and a large family, and the user's actions on it. */
 import type { Page } from 'playwright-core';
-import tap, { type Test } from 'tap';
-import { repeatTest, test } from '../../repeats.js';
+import tap, { type Test, test } from 'tap';
 import { inChromium } from './chromium.js';
 import { advance, click } from './controls.js';
 import { serve, shows } from './served-system.js';
@@ -178,29 +177,25 @@ test('the playground fits ten actors, and repeats what the user does', inChromiu
   await stop();
 });
 
-repeatTest(
-  'the live view sends events, and shows a family and an exception',
-  inChromium,
-  async (t) => {
-    const line = 'run app.ts --keep --http-port 0 --share-threads';
-    const { page, stop } = await serve(t, line, /answered/, SOURCE);
-    await checkLayout(t, page);
-    await send(page, 'payments', 'card', `{"text": "${'x'.repeat(70_000)}"}`);
-    await shows(page, '.send-event .problem', 'the limit is 8000');
-    await click(page, 'Cancel');
-    await checkTransitions(t, page);
-    await cutReliableLink(t, page);
-    await page.keyboard.press('h');
-    await shows(page, '[data-actor="shipping"] .term', 'finished');
-    await send(page, 'asker', 'fill', '{"count": 9999}');
-    await checkFamily(page, '10,000 members', '9,999 × depot');
-    await page.click('[data-do="isolate"]');
-    await page.locator('[data-do="reconnect"]').waitFor();
-    await page.click('[data-do="kill"]');
-    await shows(page, '[data-actor="depot"] .term', 'down');
-    await send(page, 'payments', 'fail', '');
-    await shows(page, '#exception', /no <b>funds.*app\.ts:17/s);
-    t.equal(await page.locator('.card.threw').getAttribute('data-actor'), 'payments');
-    await stop();
-  },
-);
+test('the live view sends events, and shows a family and an exception', inChromium, async (t) => {
+  const line = 'run app.ts --keep --http-port 0 --share-threads';
+  const { page, stop } = await serve(t, line, /answered/, SOURCE);
+  await checkLayout(t, page);
+  await send(page, 'payments', 'card', `{"text": "${'x'.repeat(70_000)}"}`);
+  await shows(page, '.send-event .problem', 'the limit is 8000');
+  await click(page, 'Cancel');
+  await checkTransitions(t, page);
+  await cutReliableLink(t, page);
+  await page.keyboard.press('h');
+  await shows(page, '[data-actor="shipping"] .term', 'finished');
+  await send(page, 'asker', 'fill', '{"count": 9999}');
+  await checkFamily(page, '10,000 members', '9,999 × depot');
+  await page.click('[data-do="isolate"]');
+  await page.locator('[data-do="reconnect"]').waitFor();
+  await page.click('[data-do="kill"]');
+  await shows(page, '[data-actor="depot"] .term', 'down');
+  await send(page, 'payments', 'fail', '');
+  await shows(page, '#exception', /no <b>funds.*app\.ts:17/s);
+  t.equal(await page.locator('.card.threw').getAttribute('data-actor'), 'payments');
+  await stop();
+});

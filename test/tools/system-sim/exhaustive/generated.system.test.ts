@@ -47,7 +47,7 @@ for (const feature of FEATURES) {
   scaledTest(
     `generated systems: the searches also agree with the feature '${feature}'`,
     async (t) => {
-      for (const seed of seedsOf({ system: 4, extended: 100 })) {
+      for (const seed of seedsOf({ system: 2, extended: 100 })) {
         t.same(
           compareSearches(generateWith(feature, seed), seed).disagreements,
           [],
@@ -59,7 +59,7 @@ for (const feature of FEATURES) {
 }
 
 scaledTest('generated systems: the searches also agree on reliable and mixed links', async (t) => {
-  for (const seed of seedsOf({ system: 12, extended: 150 })) {
+  for (const seed of seedsOf({ system: 5, extended: 150 })) {
     const blueprint = withReliableLinks(generateBlueprint(seed), seed);
     t.same(compareSearches(blueprint, seed).disagreements, [], `seed ${seed}`);
   }
