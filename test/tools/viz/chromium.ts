@@ -43,7 +43,7 @@ export async function openPage(t: Test, browser: Browser, address = PAGE): Promi
 
 /**
  * Returns a function like `openPage` for the tests of a file. Its pages share a renderer process,
- * which compiles the visualizer only once. Each starts with empty storage, and closes with its test.
+ * which compiles the visualizer once. Each starts with empty storage, and closes with its test.
  */
 export function sharedBrowser(file: Test): (t: Test, address?: string) => Promise<Page> {
   /** This page keeps the process alive. Like the visualizer, it has a `file:` URL. */
