@@ -43,11 +43,12 @@ for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
     const first = await served([...words, '--groups', '1', '--shards', '2'], undefined, runtime);
     t.teardown(() => first.child.kill('SIGKILL'));
     const client = new WireClient(first.port);
-    const acknowledged = new Map<string, string>();
+    // V8 hashes a long string by its length alone, so these keys would collide in a `Map`.
+    const acknowledged: (readonly [key: string, value: string])[] = [];
     let count = 0;
     /** Writes until it is refused, and returns how many were not. */
     const fill = async (): Promise<number> => {
-      const before = acknowledged.size;
+      const before = acknowledged.length;
       for (;;) {
         const sent = Array.from({ length: AT_ONCE }, () => {
           const key = String(count++);
@@ -58,17 +59,17 @@ for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
         for (const [key, value] of sent) {
           const reply = await client.reply();
           replies.push(reply);
-          if (reply === 'OK') acknowledged.set(key, value);
+          if (reply === 'OK') acknowledged.push([key, value]);
         }
         const refused = replies.filter((it) => it !== 'OK');
         for (const reply of refused) t.match(reply, { message: OOM });
-        if (refused.length > 0) return acknowledged.size - before;
+        if (refused.length > 0) return acknowledged.length - before;
       }
     };
     const isAllThere = async (from: WireClient): Promise<boolean> => {
-      from.send(Buffer.concat([...acknowledged.keys()].map((key) => asArray(['GET', key]))));
-      for (const value of acknowledged.values()) if ((await from.reply()) !== value) return false;
-      return (await from.ask('DBSIZE')) === acknowledged.size;
+      from.send(Buffer.concat(acknowledged.map(([key]) => asArray(['GET', key]))));
+      for (const [, value] of acknowledged) if ((await from.reply()) !== value) return false;
+      return (await from.ask('DBSIZE')) === acknowledged.length;
     };
 
     const filled = await fill();
@@ -76,12 +77,9 @@ for (const { name, flags, heapMb, keyBytes, valueBytes } of BOUNDS) {
     t.match(await client.ask('INFO', 'memory'), /memory_is_short:1/);
     const [[key, value] = []] = acknowledged;
     t.equal(await client.ask('GET', String(key)), value, 'reads still work');
-    const gone = [...acknowledged.keys()].slice(0, Math.floor(filled / 2));
-    client.send(Buffer.concat(gone.map((key) => asArray(['DEL', key]))));
-    for (const key of gone) {
-      t.equal(await client.reply(), 1);
-      acknowledged.delete(key);
-    }
+    const gone = acknowledged.splice(0, Math.floor(filled / 2));
+    client.send(Buffer.concat(gone.map(([key]) => asArray(['DEL', key]))));
+    for (const _ of gone) t.equal(await client.reply(), 1);
     while ((await client.ask('APPEND', 'last', '.')) instanceof Error) {
       // The Redis server learns of a deletion after a short delay.
     }
