@@ -22,6 +22,7 @@ const marked = createMachine({
 test('visualizer: shows the counts, and follows an instance', inChromium, async (t) => {
   const durable = await startDurable({
     memory: true,
+    replicas: 1,
     machines: { order, marked },
     constants: { database },
     visualize: true,
@@ -79,6 +80,7 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
   const codes: string[] = [];
   const durable = await startDurable({
     memory: true,
+    replicas: 1,
     machines: { mail },
     maxAttempts: 1,
     visualize: true,
@@ -177,6 +179,7 @@ test(
       history: true,
       visualize: true,
       memory: true,
+      replicas: 1,
     });
     t.teardown(() => durable.close());
     const ref = await durable.create('review', 'a');

@@ -1,7 +1,7 @@
 /** What an edit of the state machine does to the operations that were acknowledged before it. */
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { isLockName } from '../../../src/runtime/storage/directory/process-lock.js';
 import {
   type ReplicatedMachine,
@@ -10,6 +10,7 @@ import {
 } from '../../../src/services/kv/index.js';
 import { recover } from '../../../src/services/recovery/recover.js';
 import { wouldReplay } from '../../../src/services/replicated/pending-replay.js';
+import { repeatTest, test } from '../../repeats.js';
 import { until } from '../../until.js';
 
 file.setTimeout(0);
@@ -103,7 +104,7 @@ test('reload: after a crash, other code starts only if it has nothing to replay'
   t.equal(await (await open('covered', one)).submit(100), 1099);
 });
 
-test('reload: after an override, the earlier code counts as other code', async (t) => {
+repeatTest('reload: after an override, the earlier code counts as other code', async (t) => {
   const { setFee, open } = project(t);
   const keepsLog = { replicas: 1, maxRaftState: -1 };
   const first = await open('data', keepsLog);
@@ -161,47 +162,53 @@ test('reload: a replica that missed operations would get them with the other cod
   await t.rejects(open('crashed'), { code: 'USAGE', message: REFUSAL });
 });
 
-test('reload: a replica that crashes after an edit does not start with the other code', async (t) => {
-  const { stateMachine } = project(t);
-  const source = `let count = 0;
+repeatTest(
+  'reload: a replica that crashes after an edit does not start with the other code',
+  async (t) => {
+    const { stateMachine } = project(t);
+    const source = `let count = 0;
     const apply = (crashes) => (crashes ? setImmediate(() => process.exit(1)) && 0 : ++count);
     module.exports = { apply, snapshot: () => count, restore: (it) => (count = it) };`;
-  writeFileSync(stateMachine, source);
-  const errors: unknown[] = [];
-  await using counter = await startReplicated({
-    stateMachine,
-    dataDir: join(stateMachine, '../data'),
-    replicas: 1,
-    onEvent: (event) => void (event.type === 'exited' && errors.push(event.death.error)),
-  });
-  await counter.submit(false);
-  writeFileSync(stateMachine, source.replace('++', '--'));
-  counter.submit(true).catch(() => {});
-  await until(() => errors.length > 1);
-  t.match(errors[1], { code: 'APP', message: /was edited/ });
-});
+    writeFileSync(stateMachine, source);
+    const errors: unknown[] = [];
+    await using counter = await startReplicated({
+      stateMachine,
+      dataDir: join(stateMachine, '../data'),
+      replicas: 1,
+      onEvent: (event) => void (event.type === 'exited' && errors.push(event.death.error)),
+    });
+    await counter.submit(false);
+    writeFileSync(stateMachine, source.replace('++', '--'));
+    counter.submit(true).catch(() => {});
+    await until(() => errors.length > 1);
+    t.match(errors[1], { code: 'APP', message: /was edited/ });
+  },
+);
 
-test('reload: a record without a name knows only the module, and none knows nothing', async (t) => {
-  const { folder, stateMachine, setFee, open, copyTo } = project(t);
-  const one = { replicas: 1 };
-  const account = await open('data', one);
-  await account.submit(100);
-  const path = join(folder, 'data', 'state-machine.json');
-  const { version, sha256, isSnapshotted } = JSON.parse(readFileSync(path, 'utf8'));
-  writeFileSync(path, JSON.stringify({ version, sha256, isSnapshotted }));
-  copyTo('unchanged');
-  copyTo('edited');
-  rmSync(path);
-  copyTo('unrecorded');
+repeatTest(
+  'reload: a record without a name knows only the module, and none knows nothing',
+  async (t) => {
+    const { folder, stateMachine, setFee, open, copyTo } = project(t);
+    const one = { replicas: 1 };
+    const account = await open('data', one);
+    await account.submit(100);
+    const path = join(folder, 'data', 'state-machine.json');
+    const { version, sha256, isSnapshotted } = JSON.parse(readFileSync(path, 'utf8'));
+    writeFileSync(path, JSON.stringify({ version, sha256, isSnapshotted }));
+    copyTo('unchanged');
+    copyTo('edited');
+    rmSync(path);
+    copyTo('unrecorded');
 
-  rmSync(join(folder, 'fee.json'));
-  await t.rejects(open('unchanged', one), { code: 'APP' });
-  setFee(0);
-  t.equal(await (await open('unchanged', one)).read(), 100, 'the failed start recorded no name');
-  writeFileSync(stateMachine, '// edited', { flag: 'a' });
-  await t.rejects(open('edited', one), { message: RegExp(`'${sha256.slice(0, 12)}'$`) });
-  t.equal(await (await open('unrecorded', one)).read(), 100);
-});
+    rmSync(join(folder, 'fee.json'));
+    await t.rejects(open('unchanged', one), { code: 'APP' });
+    setFee(0);
+    t.equal(await (await open('unchanged', one)).read(), 100, 'the failed start recorded no name');
+    writeFileSync(stateMachine, '// edited', { flag: 'a' });
+    await t.rejects(open('edited', one), { message: RegExp(`'${sha256.slice(0, 12)}'$`) });
+    t.equal(await (await open('unrecorded', one)).read(), 100);
+  },
+);
 
 test('reload: an automatic snapshot waits until a copy of the module passes the check', async (t) => {
   const { folder, stateMachine, open, copyTo, setFee, warnings } = project(t);
@@ -246,11 +253,11 @@ test('reload: close() keeps the log if restore() does not reproduce the state', 
     let sum = new Sum();
     module.exports = { apply: (x) => sum.add(x), snapshot: () => sum, restore(s) { sum = s; } };`;
   writeFileSync(stateMachine, source);
-  const first = await open();
+  const first = await open('data', { replicas: 1 });
   await first.submit(5);
   await first.close();
   t.match(emitted(), [{ args: [/kept the log.*restore\(\)/, { code: 'CONCLAVE_SNAPSHOT' }] }]);
-  const second = await open();
+  const second = await open('data', { replicas: 1 });
   t.equal(await second.submit(1), 6);
   await second.close();
 });
