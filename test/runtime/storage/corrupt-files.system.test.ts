@@ -13,7 +13,7 @@ import { KvStore } from '../../../src/services/kv/kv-store.js';
 import { type OpenStoreOptions, openStore } from '../../../src/store/store.js';
 import { localAccess } from '../../../src/store/store-access.js';
 import { Telemetry } from '../../../src/store/telemetry/telemetry.js';
-import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../../repeats.js';
+import { HAS_REPEATS, HAS_SAMPLE, repeatTest, scaledTest } from '../../repeats.js';
 import { rotation } from '../../rotation.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
@@ -351,7 +351,7 @@ const CLUSTER_CASES: Record<string, (t: Test, deployment: Deployment) => Promise
   },
 };
 
-test('the only member of a cluster does not wait for peers to rebuild a file', async (t) => {
+repeatTest('the only member of a cluster does not wait for peers to rebuild a file', async (t) => {
   const [peerPort] = (await freePorts(1)) as [number];
   const options = { dataDir: t.testdir(), peerPort, join: [`127.0.0.1:${peerPort}`] };
   const start = () => open(options).then(({ store }) => store.close());

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { t as file, type Test } from 'tap';
 import { RaftCluster, startServer, startStore } from '../../../src/entry/lazy.js';
 import { agreeAfterPowerFailure } from '../../../src/store/replicas/power-failure-recovery.js';
-import { firstOrRest, isSelected, scaledTest, test } from '../../repeats.js';
+import { isSelected, repeatTest, scaledTest, test } from '../../repeats.js';
 import { ask, Fleet } from '../../store/bootstrap/fleet.js';
 import { served } from '../../tools/cli/served.js';
 import { until } from '../../until.js';
@@ -63,7 +63,8 @@ async function storeWithStaleReplica(t: Test, options: { readonly fsync?: boolea
 }
 
 for (const [at, [name, lose]] of Object.entries(LOSSES).entries()) {
-  test(`missing logs: a replica is rebuilt when ${name}`, async (t) => {
+  if (!isSelected(at, [0])) continue;
+  scaledTest(`missing logs: a replica is rebuilt when ${name}`, async (t) => {
     const fsync = at % 2 === 0;
     const { dataDir, token, folder } = await storeWithStaleReplica(t, { fsync });
     lose(folder('n1'), folder('n3'));
@@ -79,7 +80,6 @@ for (const [at, [name, lose]] of Object.entries(LOSSES).entries()) {
     t.ok((await store.clerk().lock('job').acquire()).token > token, 'no token is issued twice');
   });
 
-  if (!isSelected(at, [0])) continue;
   scaledTest(`missing logs: the start fails if, for two of three replicas, ${name}`, async (t) => {
     const { dataDir, folder } = await storeWithStaleReplica(t);
     for (const node of ['n1', 'n2']) {
@@ -154,7 +154,7 @@ for (const options of [{}, { groups: 2 }]) {
   });
 }
 
-test('missing logs: corrupt files are kept if a crash comes before their move', async (t) => {
+repeatTest('missing logs: corrupt files are kept if a crash comes before their move', async (t) => {
   const root = t.testdir();
   const dataDir = join(root, 'data');
   const store = await startStore({ dataDir, groups: 1, threads: 1 });
@@ -188,7 +188,7 @@ test('missing logs: a node does not restart without its log, unless it is added 
   t.match(await raft.changeMembership({ voters: ['n1', 'n2', 'n3'], learners: [] }), { ok: true });
 });
 
-const CLUSTER_LOSSES = firstOrRest([
+const CLUSTER_LOSSES = [
   {
     name: 'a log that was cut short',
     message:
@@ -203,10 +203,10 @@ const CLUSTER_LOSSES = firstOrRest([
     message: /are missing.*group 1 has no majority.*start them first/,
     lose: (folder: string): void => rmSync(folder, { recursive: true }),
   },
-]);
+];
 
 for (const { name, message, lose } of CLUSTER_LOSSES) {
-  scaledTest(
+  repeatTest(
     `missing logs: a server with ${name} waits for a majority, which rebuilds it`,
     async (t) => {
       const fleet = await Fleet.of(t, ['a', 'b', 'c']);

@@ -3,7 +3,6 @@
  * survive a clean stop, and a kill after the repair. The system suite runs a sample.
  */
 
-import { execFile } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -17,12 +16,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 import { t as file, type Test } from 'tap';
 import { RaftCluster, startReplicated, startStore } from '../../../src/entry/lazy.js';
-import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../../repeats.js';
+import { HAS_REPEATS, isSelected, repeatTest, scaledTest, test } from '../../repeats.js';
 import { rotation } from '../../rotation.js';
-import { MAIN } from '../../tools/cli/child.js';
+import { conclaveHere } from '../../tools/cli/in-process.js';
 import { until } from '../../until.js';
 import {
   assertFilled,
@@ -78,12 +76,16 @@ const FAULTS: Record<string, [RegExp, (path: string) => void]> = {
 };
 
 const SAMPLE = [
-  'cluster: every *.log is emptied, then a kill',
   'one replica: the logs are cut and extended, then a clean stop',
-  'one replica: the logs are replaced by copies, then a kill',
   'one replica: the snapshots are deleted, then a kill',
-  'no fsync: the folder log-ids is deleted, then a clean stop',
   'sharded: the journals are deleted, then a kill',
+];
+/** These cases run at every commit, in one of the two suites. */
+const UNROTATED = [
+  ...SAMPLE,
+  'cluster: every *.log is emptied, then a kill',
+  'one replica: the logs are replaced by copies, then a kill',
+  'no fsync: the folder log-ids is deleted, then a clean stop',
 ];
 
 /** The number of replicas and journals that own these paths. */
@@ -130,13 +132,16 @@ for (const [row, [layout, [count, words]]] of Object.entries(LAYOUTS).entries())
     for (const [at, end] of ['a kill', 'a clean stop'].entries()) {
       const name = `${layout}: ${fault}, then ${end}`;
       if (fault.includes('journals') && words !== SHARDED) continue;
-      if (!(SAMPLE.includes(name) ? HAS_SAMPLE : isInTurn(row + column + at))) continue;
+      const isRun = UNROTATED.includes(name)
+        ? isSelected(name, SAMPLE)
+        : isInTurn(row + column + at);
+      if (!isRun) continue;
       scaledTest(name, async (t) => checkCase(t, await startServers(t, count, words), fault, end));
     }
   }
 }
 
-test('a leader whose snapshot has a bad bit still rebuilds another replica', async (t) => {
+repeatTest('a leader whose snapshot has a bad bit still rebuilds another replica', async (t) => {
   const servers = await startServers(t, 3, ['--groups', '1']);
   const [a, b, c] = servers as [Server, Server, Server];
   await fill(servers);
@@ -152,7 +157,7 @@ test('a leader whose snapshot has a bad bit still rebuilds another replica', asy
   await assertFilled(t, c);
 });
 
-test('a replica stays down after too many repairs, and keeps its data', async (t) => {
+repeatTest('a replica stays down after too many repairs, and keeps its data', async (t) => {
   const servers = await startServers(t, 1, ['--replicas', '1']);
   const [server] = servers;
   await fill(servers);
@@ -177,7 +182,7 @@ function emptyBeyondRepair(log: string): void {
 
 async function hasSettled(server: Server): Promise<boolean> {
   const words = ['admin', 'status', '--port', `${server.process.port}`];
-  const { stdout } = await promisify(execFile)(process.execPath, [MAIN, ...words]);
+  const { stdout } = await conclaveHere(words);
   return stdout.match(/ g1n\d+@. +(leader|follower)/g)?.length === 3;
 }
 

@@ -20,7 +20,7 @@ const LAYOUTS = {
   'no fsync': [...SHARDED, '--fsync', 'never'],
   cluster: SHARDED,
 };
-const SAMPLE = ['one server: log', 'cluster: log'];
+const SAMPLE = ['one server: log'];
 
 for (const [layout, words] of Object.entries(LAYOUTS)) {
   for (const [kind, pattern] of Object.entries(FILES)) {

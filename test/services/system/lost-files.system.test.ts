@@ -20,7 +20,7 @@ import { repairIfInDoubt } from '../../../src/runtime/storage/disk/disk-repair.j
 import { syncMarkOf } from '../../../src/runtime/storage/disk/sync-mark.js';
 import { SEGMENT_HEADER_BYTES } from '../../../src/runtime/storage/log/log-format.js';
 import { partitionsOf } from '../../../src/services/system/messaging/addresses.js';
-import { firstOrRest, scaledTest, test } from '../../repeats.js';
+import { firstOrAll, isSelected, repeatTest, scaledTest, test } from '../../repeats.js';
 import { projectWith } from '../../tools/cli/user-project.js';
 import {
   addNotes,
@@ -103,6 +103,12 @@ const FAULTS = {
   },
   'all log files of a named actor': logsLoss(['teller']),
 } satisfies Record<string, Fault>;
+const SAMPLE: readonly string[] = [
+  'a middle file of a partition',
+  'the newest file of a partition',
+  'the end of a named actor',
+  'the folder of a named actor',
+] satisfies (keyof typeof FAULTS)[];
 
 /** Returns a running system with `ALL` its state, and a way to start others. */
 async function filled(t: Test, fsync = true) {
@@ -151,13 +157,13 @@ function followRemedy({ message }: Error): void {
   for (const path of message.split('directory:\n')[1]?.split('\n') ?? []) remove(path.trim());
 }
 
-for (const fsync of firstOrRest([true, false])) {
+for (const fsync of firstOrAll([true, false])) {
   scaledTest(`a lost file refuses the start, and the remedy works (fsync ${fsync})`, async (t) => {
     const { bank, dataDir, copy, start, countsAfterStart } = await filled(t, fsync);
     await bank.close();
     renameSync(dataDir, copy);
     for (const [what, { actor, code, apply }] of Object.entries<Fault>(FAULTS)) {
-      if (!fsync && what.startsWith('the end')) continue;
+      if (fsync ? !isSelected(what, SAMPLE) : what.startsWith('the end')) continue;
       replace(dataDir, copy);
       const lost = apply(dataDir);
       const before = contentsOf(dataDir);
@@ -165,17 +171,18 @@ for (const fsync of firstOrRest([true, false])) {
       t.match(error, { code: 'ACTOR_FAILED', message: lost, cause: { code } }, what);
       t.same(contentsOf(dataDir), before, 'no file has changed');
       followRemedy(error);
-      const counts = await countsAfterStart();
+      const counts = await countsAfterStart({ shareThreads: true });
       if (actor === FIRST) t.ok(counts.members < ALL.members && counts.notes === ALL.notes);
       else t.equal(counts.members, ALL.members);
-      t.same(await countsAfterStart(), counts, 'the remedy lasts');
+      t.same(await countsAfterStart({ shareThreads: true }), counts, 'the remedy lasts');
     }
   });
 }
 
-test('a lost file refuses a restart, until it is put back', async (t) => {
+scaledTest('a lost file refuses a restart, until it is put back', async (t) => {
   const { bank, dataDir, copy } = await filled(t);
   for (const [what, { actor, code, apply }] of Object.entries<Fault>(FAULTS)) {
+    if (!isSelected(what, SAMPLE)) continue;
     const name = actor === FIRST ? 'account' : actor;
     const actors = actor === FIRST ? partitionsOf(name) : [name];
     await bank.kill(name);
@@ -384,8 +391,8 @@ const COPIER = `import fs from 'node:fs';
     isCopying = false;
   }`;
 
-for (const fsync of firstOrRest([true, false])) {
-  scaledTest(`a kill at any point never refuses the next start (fsync ${fsync})`, async (t) => {
+for (const fsync of [true, false]) {
+  repeatTest(`a kill at any point never refuses the next start (fsync ${fsync})`, async (t) => {
     const folder = projectWith(t, {});
     const dataDir = join(folder, 'data');
     const copier = COPIER.replace('process.env', JSON.stringify({ DATA_DIR: dataDir }));
