@@ -2,12 +2,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { importOrCompile } from '../../../src/runtime/loader/load.js';
 import { ActorSystem } from '../../../src/runtime/system/actor-system.js';
 import { startReplicated } from '../../../src/services/kv/index.js';
 import { RaftCluster } from '../../../src/services/raft/index.js';
 import { startSystem } from '../../../src/services/system/index.js';
+import { repeatTest, test } from '../../repeats.js';
 import { conclave } from '../../tools/cli/child.js';
 import { conclaveHere } from '../../tools/cli/in-process.js';
 import { projectWith } from '../../tools/cli/user-project.js';
@@ -90,7 +91,7 @@ test('the refusal names an imported file, in each language and encoding', async 
   }
 });
 
-test('every command refuses a module in UTF-16, and names the encoding', async (t) => {
+repeatTest('every command refuses a module in UTF-16, and names the encoding', async (t) => {
   const cwd = projectWith(t, { 'wide.js': utf16(TYPESCRIPT) });
   const path = join(cwd, 'wide.js');
   const commands = [

@@ -1,8 +1,9 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { decode, encode } from '../../../actors/codec/positional.js';
 import { PLAIN_LINK } from '../../../src/runtime/router/link-settings.js';
+import { repeatTest, test } from '../../repeats.js';
 import { rejection, type Scene, scene, UNRULY } from './host-actors.js';
 
 file.setTimeout(0);
@@ -163,7 +164,7 @@ test('host: timeouts, late replies, and dead or unknown recipients', async (t) =
   t.same(decode(reply.payload), ['b', 1], 'the name is free for another endpoint');
 });
 
-test('host: only the number of simultaneous names is limited', async (t) => {
+repeatTest('host: only the number of simultaneous names is limited', async (t) => {
   const { system, ask } = await scene(t, { namesMax: 6 });
   await system.spawn({ name: 'server', module: UNRULY });
   const payload = encode(['ping']);

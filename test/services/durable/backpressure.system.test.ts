@@ -1,9 +1,9 @@
 /** The limits on undelivered messages and notices. They take tens of megabytes to reach. */
 
-import { test } from 'tap';
 import { type AnyEventObject, assign, createMachine, sendTo } from 'xstate';
 import { shardOf } from '../../../actors/durable/protocol.js';
 import { instanceRef } from '../../../src/entry/durable.js';
+import { repeatTest, test } from '../../repeats.js';
 import { TestCluster } from './test-cluster.js';
 
 const LEASE_MS = 5_000;
@@ -63,7 +63,7 @@ test('a recipient that keeps failing causes backpressure, and a fix loses no mes
 
 for (const isFull of [false, true]) {
   const claim = isFull ? 'stops its senders in a full store' : 'does not delay its senders';
-  test(`a full inbox ${claim}, and loses nothing`, async (t) => {
+  repeatTest(`a full inbox ${claim}, and loses nothing`, async (t) => {
     const cluster = new TestCluster(5);
     cluster.isFull = isFull;
     t.not(shardOf('s/sender', 5), shardOf('m/recipient', 5));

@@ -156,7 +156,7 @@ test('engine: keys are spread by FNV-1a 32 and sorted by their UTF-8 bytes', asy
   t.equal(one.outputs[0], 'a 1\nof 1\nthe 1\nz 1\né 1\nｚ 1\n𝒳 1\n');
 });
 
-test('engine: eight long texts, each in several splits', async (t) => {
+repeatTest('engine: eight long texts, each in several splits', async (t) => {
   const directory = scratchDirectory(t);
   const inputs = join(directory, 'texts');
   makeCorpus({ directory: inputs, totalBytes: 800_000, files: 8 });

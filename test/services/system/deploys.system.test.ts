@@ -2,10 +2,11 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { checkDeploy, type ListedMember, startSystem } from '../../../src/services/system/index.js';
 import { ROOT } from '../../docs/documents.js';
 import { examplesOf } from '../../docs/examples.js';
+import { isSelected, scaledTest, test } from '../../repeats.js';
 import { projectWith } from '../../tools/cli/user-project.js';
 import { bookingModule, EDITS, MEMBERS, NEW_FIELD } from './booking.js';
 import { FOREVER, starterOf } from './module-project.js';
@@ -36,8 +37,10 @@ async function statesIn(system: Started): Promise<Record<string, string>> {
 const STORED = Object.fromEntries(Object.keys(MEMBERS).map((it) => [it, it]));
 const isIncompatible = (error: Error) => (error.cause as { code: string }).code === 'INCOMPATIBLE';
 
-for (const edit of EDITS) {
-  test(`deploys: a booking service can ${edit.name}, and go back`, async (t) => {
+const SAMPLE = ['change a timer', 'add an invoke', 'rename a state'];
+
+for (const edit of EDITS.filter(({ name }) => isSelected(name, SAMPLE))) {
+  scaledTest(`deploys: a booking service can ${edit.name}, and go back`, async (t) => {
     const { forward, back, renamed } = edit;
     const start = await withMembers(t, {
       edited: bookingModule(edit),

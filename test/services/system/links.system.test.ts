@@ -3,8 +3,9 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { checkDeploy } from '../../../src/services/system/index.js';
+import { repeatTest, test } from '../../repeats.js';
 import { until } from '../../until.js';
 import { FOREVER, starterOf } from './module-project.js';
 
@@ -59,17 +60,20 @@ async function seenUpTo(system: any, name: string, last: number) {
   return (await refOf(system, name).waitFor(has)).context.seen;
 }
 
-test('links: more messages than a mailbox holds wait for a receiver that is down', async (t) => {
-  const system = await starterOf(t, MODULES)('main', SHARED);
-  await system.kill('to');
-  for (let count = 0; count < 70; count++) await send(system, 'to', { count: 1000 });
-  t.has(system.health().actors.to, { waiting: 70_000, dropped: 0 });
-  await system.restart('to');
-  t.same(await seenUpTo(system, 'to', 70_000), [[1, 70_000]]);
-  await isQuiet(system);
-  t.has(system.health().actors.to, { waiting: 0, dropped: 0 });
-  t.same(system.logs(), []);
-});
+repeatTest(
+  'links: more messages than a mailbox holds wait for a receiver that is down',
+  async (t) => {
+    const system = await starterOf(t, MODULES)('main', SHARED);
+    await system.kill('to');
+    for (let count = 0; count < 70; count++) await send(system, 'to', { count: 1000 });
+    t.has(system.health().actors.to, { waiting: 70_000, dropped: 0 });
+    await system.restart('to');
+    t.same(await seenUpTo(system, 'to', 70_000), [[1, 70_000]]);
+    await isQuiet(system);
+    t.has(system.health().actors.to, { waiting: 0, dropped: 0 });
+    t.same(system.logs(), []);
+  },
+);
 
 test('links: loss, duplicates, reordering and a cut only delay messages', async (t) => {
   const system = await starterOf(t, MODULES)('main', SHARED);
@@ -179,7 +183,7 @@ for (const name of ['to', 'box#A']) {
   });
 }
 
-test('links: several messages that end their thread make no actor fail', async (t) => {
+repeatTest('links: several messages that end their thread make no actor fail', async (t) => {
   const system = await starterOf(t, MODULES)('main', SHARED);
   await system.kill('box');
   for (const poison of [1, 2, 3, 0]) await send(system, 'box#A', { poison, how: 'exit' });
@@ -204,7 +208,7 @@ test('links: a message that hangs its thread is a dead letter after two restarts
   ]);
 });
 
-test('links: a message that ends the process is a dead letter, and no other', async (t) => {
+repeatTest('links: a message that ends the process is a dead letter, and no other', async (t) => {
   const start = starterOf(t, MODULES);
   const dataDir = join(t.testdir(), 'data');
   const first = await start('main', { ...SHARED, dataDir });
@@ -286,21 +290,24 @@ test('links: messages wait for another server, and a restore reports its gap', a
   t.match(b.logs()[1], /'from@a' has older data/);
 });
 
-test('links: an actor without persist on another server gets messages at most once', async (t) => {
-  const start = serversOf(t);
-  const a = await start('a', 'alone');
-  const b = await start('b', 'volatile');
-  await send(a, 'to@b', { count: 3 });
-  t.same(await seenUpTo(b, 'to', 3), [[1, 3]]);
-  await b.kill('to');
-  await send(a, 'to@b');
-  await isQuiet(a);
-  t.same(await lettersOf(a), []);
+repeatTest(
+  'links: an actor without persist on another server gets messages at most once',
+  async (t) => {
+    const start = serversOf(t);
+    const a = await start('a', 'alone');
+    const b = await start('b', 'volatile');
+    await send(a, 'to@b', { count: 3 });
+    t.same(await seenUpTo(b, 'to', 3), [[1, 3]]);
+    await b.kill('to');
+    await send(a, 'to@b');
+    await isQuiet(a);
+    t.same(await lettersOf(a), []);
 
-  const reliable = await start('b', 'main');
-  await send(a, 'to@b');
-  await send(a, 'application@b');
-  t.same([await seenUpTo(reliable, 'to', 5), reliable.logs()], [[[5, 5]], []]);
-  await isQuiet(a);
-  t.same(await lettersOf(a), []);
-});
+    const reliable = await start('b', 'main');
+    await send(a, 'to@b');
+    await send(a, 'application@b');
+    t.same([await seenUpTo(reliable, 'to', 5), reliable.logs()], [[[5, 5]], []]);
+    await isQuiet(a);
+    t.same(await lettersOf(a), []);
+  },
+);

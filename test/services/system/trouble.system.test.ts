@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { test } from 'tap';
 import { MAILBOX_INPUTS_MAX } from '../../../src/runtime/router/overflow.js';
 import { startSystem } from '../../../src/services/system/index.js';
 import { ROOT } from '../../docs/documents.js';
 import { examplesOf, importExample } from '../../docs/examples.js';
+import { repeatTest, test } from '../../repeats.js';
 import { conclave } from '../../tools/cli/child.js';
 import { projectWith } from '../../tools/cli/user-project.js';
 import { until } from '../../until.js';
@@ -82,42 +82,45 @@ export default defineSystem({ families: { room: { machine: room, persist: true }
   t.ok((await hot.getSnapshot(FOREVER)).context.slow < 4000);
 });
 
-test('trouble: timers wait for a congested mailbox, and a call to a full one rejects at once', async (t) => {
-  const start = starterOf(t, {
-    app: `
+repeatTest(
+  'trouble: timers wait for a congested mailbox, and a call to a full one rejects at once',
+  async (t) => {
+    const start = starterOf(t, {
+      app: `
 const stock = createMachine({ context: { n: 0 }, on: { go: { actions: assign({ n: ({ context }) => context.n + 1 }) } } });
 const order = createMachine({
   initial: 'new',
   states: { new: { on: { go: 'open' } }, open: { after: { 1: 'expired' } }, expired: { type: 'final', entry: Array(10).fill(sendTo(peer('stock'), { type: 'go' })) } },
 });
 export default defineSystem({ actors: { stock: { machine: stock, persist: false } }, families: { order: { machine: order, persist: true } } });`,
-  });
-  const system = await start('app', { shareThreads: true, threads: 1 });
-  const { stock } = system.actors;
-  const orders = system.families.order;
-  const send = (count: number) =>
-    Array.from({ length: count }, () => outcomeOf(stock.send(go, FOREVER)));
-  system.actorSystem.pause('stock');
-  const keys = Array.from({ length: 8000 }, (_, at) => `${at}`);
-  await Promise.all(keys.map((key) => orders.get(key).send(go, FOREVER)));
-  const finished = async () =>
-    (await orders.list(FOREVER)).filter((it: any) => it.status === 'done').length;
-  await until(async () => (await finished()) * 10 >= MAILBOX_INPUTS_MAX / 4);
-  system.actorSystem.resume('stock');
-  await until(async () => (await finished()) === keys.length);
-  await stock.send(go, FOREVER);
-  t.same([(await stock.getSnapshot(FOREVER)).context.n, system.logs()], [80_001, []]);
+    });
+    const system = await start('app', { shareThreads: true, threads: 1 });
+    const { stock } = system.actors;
+    const orders = system.families.order;
+    const send = (count: number) =>
+      Array.from({ length: count }, () => outcomeOf(stock.send(go, FOREVER)));
+    system.actorSystem.pause('stock');
+    const keys = Array.from({ length: 8000 }, (_, at) => `${at}`);
+    await Promise.all(keys.map((key) => orders.get(key).send(go, FOREVER)));
+    const finished = async () =>
+      (await orders.list(FOREVER)).filter((it: any) => it.status === 'done').length;
+    await until(async () => (await finished()) * 10 >= MAILBOX_INPUTS_MAX / 4);
+    system.actorSystem.resume('stock');
+    await until(async () => (await finished()) === keys.length);
+    await stock.send(go, FOREVER);
+    t.same([(await stock.getSnapshot(FOREVER)).context.n, system.logs()], [80_001, []]);
 
-  system.actorSystem.pause('stock');
-  const calls = send(MAILBOX_INPUTS_MAX + 1);
-  t.equal(await calls.at(-1), 'LIMIT full');
-  await until(() => system.logs().some((it: string) => it.includes('the mailbox is full')));
-  await system.kill('stock');
-  await Promise.all(keys.map((key) => orders.get(`next ${key}`).send(go, FOREVER)));
-  await until(async () => (await finished()) === 2 * keys.length);
-  await system.close({ drainMs: 0 });
-  t.match(await calls[0], / unanswered$/);
-});
+    system.actorSystem.pause('stock');
+    const calls = send(MAILBOX_INPUTS_MAX + 1);
+    t.equal(await calls.at(-1), 'LIMIT full');
+    await until(() => system.logs().some((it: string) => it.includes('the mailbox is full')));
+    await system.kill('stock');
+    await Promise.all(keys.map((key) => orders.get(`next ${key}`).send(go, FOREVER)));
+    await until(async () => (await finished()) === 2 * keys.length);
+    await system.close({ drainMs: 0 });
+    t.match(await calls[0], / unanswered$/);
+  },
+);
 
 test('trouble: close handles a result and starts no persistent invoke', async (t) => {
   const requests: string[] = [];

@@ -15,7 +15,7 @@ import {
   startStore,
   startTelemetry,
 } from '../../../src/entry/lazy.js';
-import { firstOrRest, scaledTest, test } from '../../repeats.js';
+import { repeatTest, test } from '../../repeats.js';
 import { ask, freePorts } from '../bootstrap/fleet.js';
 import { copyDirectory } from './directories.js';
 
@@ -54,32 +54,35 @@ for (const [name, layout] of [
   });
 }
 
-test('backup: a server without a replica takes it, and an empty server copies it', async (t) => {
-  const root = t.testdir();
-  const from = join(root, 'backup');
-  const startCluster = async (name: string, size: object) => {
-    const peerPorts = await freePorts(2);
-    const list = peerPorts.map((port) => `127.0.0.1:${port}`);
-    const stores = await Promise.all(
-      peerPorts.map((peerPort, at) => {
-        const dataDir = join(root, `${name}-${at}`);
-        return startStore({ join: list, peerPort, dataDir, replicas: 1, ...size });
-      }),
+repeatTest(
+  'backup: a server without a replica takes it, and an empty server copies it',
+  async (t) => {
+    const root = t.testdir();
+    const from = join(root, 'backup');
+    const startCluster = async (name: string, size: object) => {
+      const peerPorts = await freePorts(2);
+      const list = peerPorts.map((port) => `127.0.0.1:${port}`);
+      const stores = await Promise.all(
+        peerPorts.map((peerPort, at) => {
+          const dataDir = join(root, `${name}-${at}`);
+          return startStore({ join: list, peerPort, dataDir, replicas: 1, ...size });
+        }),
+      );
+      t.teardown(() => Promise.all(stores.map((it) => it.close())));
+      return stores as [KvStore, KvStore];
+    };
+    const [a, b] = await startCluster('old', { groups: 2, shards: 5 });
+    await Promise.all(range(50).map((at) => a.clerk().put(`k${at}`, `v${at}`)));
+    await b.backup(from);
+    await restore({ from, dataDir: join(root, 'new-1') });
+    const [restored] = await startCluster('new', { groups: 3 });
+    const values = await Promise.all(range(50).map((at) => restored.clerk().get(`k${at}`)));
+    t.same(
+      values,
+      range(50).map((at) => `v${at}`),
     );
-    t.teardown(() => Promise.all(stores.map((it) => it.close())));
-    return stores as [KvStore, KvStore];
-  };
-  const [a, b] = await startCluster('old', { groups: 2, shards: 5 });
-  await Promise.all(range(50).map((at) => a.clerk().put(`k${at}`, `v${at}`)));
-  await b.backup(from);
-  await restore({ from, dataDir: join(root, 'new-1') });
-  const [restored] = await startCluster('new', { groups: 3 });
-  const values = await Promise.all(range(50).map((at) => restored.clerk().get(`k${at}`)));
-  t.same(
-    values,
-    range(50).map((at) => `v${at}`),
-  );
-});
+  },
+);
 
 const TICKETS = `export default class {
   issued = [];
@@ -122,52 +125,55 @@ test('startReplicated: a backup starts a cluster, and one of its servers is reco
   t.ok((await recovered.submit<number>('ticket')) > (second ?? 0));
 });
 
-test('restore: versions also grow after a restore on a machine with a fast clock', async (t) => {
-  const root = t.testdir();
-  const stateMachine = join(root, 'tickets.mjs');
-  writeFileSync(stateMachine, TICKETS);
-  /** Each function starts a store, and returns it with a function that gets its next version. */
-  const kinds = {
-    kv: async (options: object) => {
-      const store = await startStore(options);
-      return [store, () => store.clerk().put('k', 'v')] as const;
-    },
-    redis: async (options: object) => {
-      const server = await startServer({ ...options, port: 0 });
-      const next = async () => {
-        await ask(server.port, 'SET', 'k', 'v');
-        return ((await ask(server.port, 'CONCLAVE.GET', 'k')) as [string, number])[1];
-      };
-      return [server, next] as const;
-    },
-    tickets: async (options: object) => {
-      const machine = await startReplicated({ ...options, stateMachine });
-      return [machine, () => machine.submit<number>('ticket')] as const;
-    },
-  };
-  const checks = Object.entries(kinds).map(async ([name, start]) => {
-    const from = join(root, `${name}.backup`);
-    let highest = 0;
-    for (const clock of ['none', 'fast', 'correct']) {
-      const dataDir = join(root, `${name}-${clock}`);
-      if (clock !== 'none') await restore({ from, dataDir });
-      if (clock === 'fast') {
-        const path = join(dataDir, 'restore.json');
-        const versionFloor = 1000 * Date.parse('2200-01-01');
-        const pending = { ...JSON.parse(readFileSync(path, 'utf8')), versionFloor };
-        writeFileSync(path, JSON.stringify({ ...pending, fileCrc: undefined }));
+repeatTest(
+  'restore: versions also grow after a restore on a machine with a fast clock',
+  async (t) => {
+    const root = t.testdir();
+    const stateMachine = join(root, 'tickets.mjs');
+    writeFileSync(stateMachine, TICKETS);
+    /** Each function starts a store, and returns it with a function that gets its next version. */
+    const kinds = {
+      kv: async (options: object) => {
+        const store = await startStore(options);
+        return [store, () => store.clerk().put('k', 'v')] as const;
+      },
+      redis: async (options: object) => {
+        const server = await startServer({ ...options, port: 0 });
+        const next = async () => {
+          await ask(server.port, 'SET', 'k', 'v');
+          return ((await ask(server.port, 'CONCLAVE.GET', 'k')) as [string, number])[1];
+        };
+        return [server, next] as const;
+      },
+      tickets: async (options: object) => {
+        const machine = await startReplicated({ ...options, stateMachine });
+        return [machine, () => machine.submit<number>('ticket')] as const;
+      },
+    };
+    const checks = Object.entries(kinds).map(async ([name, start]) => {
+      const from = join(root, `${name}.backup`);
+      let highest = 0;
+      for (const clock of ['none', 'fast', 'correct']) {
+        const dataDir = join(root, `${name}-${clock}`);
+        if (clock !== 'none') await restore({ from, dataDir });
+        if (clock === 'fast') {
+          const path = join(dataDir, 'restore.json');
+          const versionFloor = 1000 * Date.parse('2200-01-01');
+          const pending = { ...JSON.parse(readFileSync(path, 'utf8')), versionFloor };
+          writeFileSync(path, JSON.stringify({ ...pending, fileCrc: undefined }));
+        }
+        const [started, next] = await start({ dataDir, replicas: 1 });
+        await using store = started;
+        // A restored store has a new id, so it cannot replace the backup that it comes from.
+        rmSync(from, { force: true });
+        await store.backup(from);
+        t.ok((await next()) > highest, `${name}, clock: ${clock}`);
+        for (const _ of range(10)) highest = await next();
       }
-      const [started, next] = await start({ dataDir, replicas: 1 });
-      await using store = started;
-      // A restored store has a new id, so it cannot replace the backup that it comes from.
-      rmSync(from, { force: true });
-      await store.backup(from);
-      t.ok((await next()) > highest, `${name}, clock: ${clock}`);
-      for (const _ of range(10)) highest = await next();
-    }
-  });
-  await Promise.all(checks);
-});
+    });
+    await Promise.all(checks);
+  },
+);
 
 const ACCOUNTS = 12;
 
@@ -266,7 +272,7 @@ test('startDurable: transfers keep their total, and timers and promises resume',
   await old.close({ drainMs: 0 });
 });
 
-test('recover: durable groups from different moments exchange messages again', async (t) => {
+repeatTest('recover: durable groups from different moments exchange messages again', async (t) => {
   const root = t.testdir();
   const [dataDir, early] = [join(root, 'data'), join(root, 'early')];
   for (const isFirst of [true, false]) {
@@ -287,8 +293,8 @@ test('recover: durable groups from different moments exchange messages again', a
   await t.resolves(totalAfterRound(bank));
 });
 
-for (const size of firstOrRest([1, 2])) {
-  scaledTest(
+for (const size of [1, 2]) {
+  repeatTest(
     `restore: a standby of ${size} that starts last issues the highest tokens`,
     async (t) => {
       const root = t.testdir();

@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { Authority, NO_OPENSSL } from '../../runtime/gateway/certificates.js';
 import { freePorts, ServerProcess } from './fleet.js';
 
@@ -77,7 +78,7 @@ test('bad input: a port in use, at the first start and at a later one', async (t
   await refuses(t, health, /choose another with --health-port/);
 });
 
-test('bad input: a certificate of another authority', withOpenssl, async (t) => {
+repeatTest('bad input: a certificate of another authority', withOpenssl, async (t) => {
   const { both, start, certs } = await twoPlaces(t);
   const [ours, theirs, mixed] = [certs('a'), certs('b'), certs('c')];
   copyFileSync(join(ours, 'ca.crt'), join(mixed, 'ca.crt'));
@@ -101,21 +102,25 @@ test('bad input: a certificate that expires soon is reported at once', withOpens
   t.match(server.stderr, /server\.crt expires on .*: renew it before then/);
 });
 
-test('bad input: a certificate that does not name the joining server', withOpenssl, async (t) => {
-  const { first, ports, start, certs } = await twoPlaces(t);
-  const words = ['--certs', certs('both'), '--replicas', '1'];
-  await start(0, first, words).ready();
-  const misnamed = start(1, first, [...words, '--advertise', 'localhost']);
-  await refuses(t, misnamed, /does not name localhost, .*give --advertise .*127\.0\.0\.1/);
-  await start(1, first, words).ready();
-  // Linux has this loopback address. Binding it fails if a server listens on all interfaces.
-  const otherListener = createServer().listen(ports[1], '127.0.0.2');
-  await t.resolves(
-    once(otherListener, 'listening'),
-    'servers of one machine listen on loopback only',
-  );
-  otherListener.close();
-});
+repeatTest(
+  'bad input: a certificate that does not name the joining server',
+  withOpenssl,
+  async (t) => {
+    const { first, ports, start, certs } = await twoPlaces(t);
+    const words = ['--certs', certs('both'), '--replicas', '1'];
+    await start(0, first, words).ready();
+    const misnamed = start(1, first, [...words, '--advertise', 'localhost']);
+    await refuses(t, misnamed, /does not name localhost, .*give --advertise .*127\.0\.0\.1/);
+    await start(1, first, words).ready();
+    // Linux has this loopback address. Binding it fails if a server listens on all interfaces.
+    const otherListener = createServer().listen(ports[1], '127.0.0.2');
+    await t.resolves(
+      once(otherListener, 'listening'),
+      'servers of one machine listen on loopback only',
+    );
+    otherListener.close();
+  },
+);
 
 test('bad input: a key that does not match the certificate', withOpenssl, async (t) => {
   const { both, start, certs } = await twoPlaces(t);
@@ -129,7 +134,7 @@ test('bad input: a join list that omits this server', async (t) => {
   await waits(t, start(0, second), 'does not name this server', /add its address/);
 });
 
-test('bad input: two servers with the same name, at bootstrap and later', async (t) => {
+repeatTest('bad input: two servers with the same name, at bootstrap and later', async (t) => {
   const { first, both, start } = await twoPlaces(t);
   const words = ['--name', 'a', '--replicas', '1'];
   const founders = [start(0, both, words), start(1, both, words)];

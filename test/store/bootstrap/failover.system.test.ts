@@ -1,5 +1,6 @@
 /** Failure hints and lease reads between real server processes. */
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { ask, Fleet } from './fleet.js';
 import { checkResets, NAMES, waitForLeaders } from './resets.js';
 
@@ -8,8 +9,9 @@ file.setTimeout(240_000);
 /** No election timeout expires during a test, so only a failure hint can cause an election. */
 const HINTS_ONLY = ['--election', '30000', '--heartbeat', '100'];
 
-test('failover: connection resets under load cause no election', (t) =>
-  checkResets(t, 4, ...HINTS_ONLY));
+repeatTest('failover: connection resets under load cause no election', (t) =>
+  checkResets(t, 4, ...HINTS_ONLY),
+);
 
 test('failover: the leaders of a killed server are replaced without a timeout', async (t) => {
   const fleet = await Fleet.of(t, NAMES, ...HINTS_ONLY);

@@ -142,28 +142,31 @@ test('limits: refused Redis writes stay off the full disk, and other groups acce
   t.same(filesWithRefused(folder), []);
 });
 
-test('limits: clerks keep refused writes off a full disk that has only some groups', async (t) => {
-  const start = (options: object) => startStore({ ...options, groups: 3, replicas: 1 });
-  const { a, c, addresses, disk, folder } = await cluster(t, start);
-  const putAll = (store: Pick<typeof a, 'clerk'>, value: string) => {
-    const clerk = store.clerk();
-    const puts = Array.from({ length: 32 }, (_, at) => clerk.put(`k${at}`, value));
-    return Promise.all(puts.map((it) => it.then(() => 'accepted', String)));
-  };
-  await putAll(a, 'v');
-  disk.freeBytes = 99;
-  await until(async () => /server 'c'/.test((await putAll(a, 'v')).join()));
-  const outcomes = await putAll(a, REFUSED);
-  t.ok(outcomes.includes('accepted'));
-  await using remote = await connectStore({ servers: addresses.slice(0, 1) });
-  t.same(await putAll(remote, REFUSED), outcomes);
-  disk.freeBytes = 1e12;
-  await until(async () => (await putAll(remote, 'v')).every((it) => it === 'accepted'));
-  await c.close();
-  t.same(filesWithRefused(folder), []);
-});
+repeatTest(
+  'limits: clerks keep refused writes off a full disk that has only some groups',
+  async (t) => {
+    const start = (options: object) => startStore({ ...options, groups: 3, replicas: 1 });
+    const { a, c, addresses, disk, folder } = await cluster(t, start);
+    const putAll = (store: Pick<typeof a, 'clerk'>, value: string) => {
+      const clerk = store.clerk();
+      const puts = Array.from({ length: 32 }, (_, at) => clerk.put(`k${at}`, value));
+      return Promise.all(puts.map((it) => it.then(() => 'accepted', String)));
+    };
+    await putAll(a, 'v');
+    disk.freeBytes = 99;
+    await until(async () => /server 'c'/.test((await putAll(a, 'v')).join()));
+    const outcomes = await putAll(a, REFUSED);
+    t.ok(outcomes.includes('accepted'));
+    await using remote = await connectStore({ servers: addresses.slice(0, 1) });
+    t.same(await putAll(remote, REFUSED), outcomes);
+    disk.freeBytes = 1e12;
+    await until(async () => (await putAll(remote, 'v')).every((it) => it === 'accepted'));
+    await c.close();
+    t.same(filesWithRefused(folder), []);
+  },
+);
 
-test('limits: the other servers log which voter is full', async (t) => {
+repeatTest('limits: the other servers log which voter is full', async (t) => {
   const warnings: string[] = [];
   const { disk } = await cluster(t, (options) => {
     return startStore({
@@ -222,7 +225,7 @@ repeatTest('limits: a full voter stops Redis commands on other servers', async (
   await until(async () => (await ask(a.port, 'SET', 'new', 'v')) === 'OK');
 });
 
-test('limits: a full voter stops operations on other servers, unless forced', async (t) => {
+repeatTest('limits: a full voter stops operations on other servers, unless forced', async (t) => {
   const stateMachine = new URL('../../fixtures/notes.js', import.meta.url);
   const { a, disk } = await cluster(t, (it) => startReplicated({ ...it, stateMachine }));
   disk.freeBytes = 0;
@@ -235,17 +238,20 @@ test('limits: a full voter stops operations on other servers, unless forced', as
   );
 });
 
-test('limits: a full voter stops the calls of durable statecharts on other servers', async (t) => {
-  const counter = createMachine({
-    context: { count: 0 },
-    on: { add: { actions: assign({ count: ({ context }) => context.count + 1 }) } },
-  });
-  const { a, disk } = await cluster(t, (it) => startDurable({ ...it, machines: { counter } }));
-  const [probe, ref] = [await a.create('counter', 'probe'), await a.create('counter', 'old')];
-  disk.freeBytes = 0;
-  await until(async () => (await codeOf(probe.send({ type: 'add' }))) === 'DISK_FULL');
-  t.equal(await codeOf(ref.send({ type: 'add' })), 'DISK_FULL');
-  t.equal(await codeOf(a.create('counter', 'new')), 'DISK_FULL');
-  t.equal((await ref.getSnapshot()).context.count, 0);
-  t.equal(await codeOf(ref.delete()), 'accepted');
-});
+repeatTest(
+  'limits: a full voter stops the calls of durable statecharts on other servers',
+  async (t) => {
+    const counter = createMachine({
+      context: { count: 0 },
+      on: { add: { actions: assign({ count: ({ context }) => context.count + 1 }) } },
+    });
+    const { a, disk } = await cluster(t, (it) => startDurable({ ...it, machines: { counter } }));
+    const [probe, ref] = [await a.create('counter', 'probe'), await a.create('counter', 'old')];
+    disk.freeBytes = 0;
+    await until(async () => (await codeOf(probe.send({ type: 'add' }))) === 'DISK_FULL');
+    t.equal(await codeOf(ref.send({ type: 'add' })), 'DISK_FULL');
+    t.equal(await codeOf(a.create('counter', 'new')), 'DISK_FULL');
+    t.equal((await ref.getSnapshot()).context.count, 0);
+    t.equal(await codeOf(ref.delete()), 'accepted');
+  },
+);

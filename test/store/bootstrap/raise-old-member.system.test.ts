@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { CLUSTER_VERSION, RUNNING_VERSION_MIN } from '../../../actors/cluster-version.js';
 import { ActorSystem, startStore } from '../../../src/entry/lazy.js';
 import { Certificates } from '../../../src/runtime/gateway/certificates.js';
@@ -21,6 +21,7 @@ import { writeClusterFile } from '../../../src/store/bootstrap/cluster-file.js';
 import { introductionOf } from '../../../src/store/bootstrap/introduction.js';
 import { raiseOldMember } from '../../../src/store/bootstrap/raise-old-member.js';
 import { sizeOf } from '../../../src/store/topology/sharded-layout.js';
+import { repeatTest, test } from '../../repeats.js';
 import { Authority, NO_OPENSSL } from '../../runtime/gateway/certificates.js';
 import { until } from '../../until.js';
 import { freePorts } from './fleet.js';
@@ -196,23 +197,26 @@ test('old member: members start together or late, and then finish the upgrade', 
   await until(() => dataDirs.every((it) => supportedVersionOf(it) === CLUSTER_VERSION));
 });
 
-test('old member: a member that rebuilds its files keeps the version of its cluster', async (t) => {
-  const { dataDirs, optionsOf, start } = await stoppedCluster(t);
-  for (const dataDir of dataDirs) setVersion(dataDir, RUNNING_VERSION_MIN);
-  await Promise.all([start(0), start(1)]);
-  const dataDir = dataDirs[2] as string;
-  const layout = join(dataDir, 'shards.json');
-  for (const loseLayout of [() => rmSync(layout), () => writeFileSync(layout, '{"vers')]) {
-    rmSync(join(dataDir, 'cluster.json'));
-    loseLayout();
-    // The cluster cannot finish its upgrade, because this server stops before it connects.
-    const rest = { wishes: sizeOf({}), sessionTtlMicros: 1, signal: undefined, warn: () => {} };
-    await bootstrap({ ...optionsOf(2), ...rest });
-    t.same(
-      dataDirs.map(supportedVersionOf),
-      dataDirs.map(() => RUNNING_VERSION_MIN),
-    );
-  }
-  t.equal(await (await start(2)).clerk().get('k'), 'v');
-  await until(() => dataDirs.every((it) => supportedVersionOf(it) === CLUSTER_VERSION));
-});
+repeatTest(
+  'old member: a member that rebuilds its files keeps the version of its cluster',
+  async (t) => {
+    const { dataDirs, optionsOf, start } = await stoppedCluster(t);
+    for (const dataDir of dataDirs) setVersion(dataDir, RUNNING_VERSION_MIN);
+    await Promise.all([start(0), start(1)]);
+    const dataDir = dataDirs[2] as string;
+    const layout = join(dataDir, 'shards.json');
+    for (const loseLayout of [() => rmSync(layout), () => writeFileSync(layout, '{"vers')]) {
+      rmSync(join(dataDir, 'cluster.json'));
+      loseLayout();
+      // The cluster cannot finish its upgrade, because this server stops before it connects.
+      const rest = { wishes: sizeOf({}), sessionTtlMicros: 1, signal: undefined, warn: () => {} };
+      await bootstrap({ ...optionsOf(2), ...rest });
+      t.same(
+        dataDirs.map(supportedVersionOf),
+        dataDirs.map(() => RUNNING_VERSION_MIN),
+      );
+    }
+    t.equal(await (await start(2)).clerk().get('k'), 'v');
+    await until(() => dataDirs.every((it) => supportedVersionOf(it) === CLUSTER_VERSION));
+  },
+);

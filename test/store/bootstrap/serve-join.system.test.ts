@@ -40,16 +40,19 @@ test('serve --join: a stopped server exits with 0 and can rejoin', async (t) => 
   t.equal(await ask(fleet.get('c').port, 'GET', 'key'), 'value');
 });
 
-test('serve --join: bootstrap waits for a server that is missing or has a different list', async (t) => {
-  const fleet = await Fleet.of(t, NAMES);
-  const [a, b, c] = fleet.list.split(',');
-  const early = fleet.start('a');
-  const other = fleet.start('b', { list: `${a},${b}` });
-  await early.until(() => early.stderr.includes(`${c}: connection refused`));
-  await early.until(() => early.stderr.includes(`${b}: it was started with another list`));
-  t.match(early.stderr, /use the same --join/);
-  t.equal(await other.end('SIGTERM'), 0);
-  const rest = [fleet.start('b'), fleet.start('c')];
-  await Promise.all([early, ...rest].map((it) => it.ready()));
-  t.equal(await ask(early.port, 'SET', 'key', 'value'), 'OK');
-});
+repeatTest(
+  'serve --join: bootstrap waits for a server that is missing or has a different list',
+  async (t) => {
+    const fleet = await Fleet.of(t, NAMES);
+    const [a, b, c] = fleet.list.split(',');
+    const early = fleet.start('a');
+    const other = fleet.start('b', { list: `${a},${b}` });
+    await early.until(() => early.stderr.includes(`${c}: connection refused`));
+    await early.until(() => early.stderr.includes(`${b}: it was started with another list`));
+    t.match(early.stderr, /use the same --join/);
+    t.equal(await other.end('SIGTERM'), 0);
+    const rest = [fleet.start('b'), fleet.start('c')];
+    await Promise.all([early, ...rest].map((it) => it.ready()));
+    t.equal(await ask(early.port, 'SET', 'key', 'value'), 'OK');
+  },
+);

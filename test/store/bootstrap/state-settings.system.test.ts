@@ -1,9 +1,10 @@
 /** Servers whose options would make their replicas diverge never share a log. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { recover, startStore } from '../../../src/entry/lazy.js';
+import { repeatTest, test } from '../../repeats.js';
 import { until } from '../../until.js';
 import { freePorts } from './fleet.js';
 
@@ -58,38 +59,46 @@ test('settings: a server with another session TTL neither creates nor joins a cl
   await (await start(3)).clerk().put('k', 'the refusal has left the directory usable');
 });
 
-test('settings: on old data, a majority with one session TTL replaces the rest', async (t) => {
-  const { folder, start, warnings, writeOldData } = await servers(t);
-  await writeOldData();
-  const abort = new AbortController();
-  const odd = start(2, { sessionTtlMs: 2000, signal: abort.signal });
-  t.teardown(() => abort.abort());
-  const [store] = await Promise.all([start(0), start(1)]);
-  await until(() => warnings.some((it) => /sessionTtlMs: 2000.*finish-upgrade.*replace/.test(it)));
-  await store.clerk().put('k', 'v');
-  abort.abort();
-  await t.rejects(odd, { code: 'INTERRUPTED' }, 'the odd server has never served');
-  await store.admin().finishUpgrade(['s2']);
-  t.equal((await store.admin().status()).clusterVersion, CLUSTER_VERSION);
-  rmSync(join(folder, 's2'), { recursive: true });
-  const replaced = store.admin().replace('s2', 's2');
-  t.equal(await (await start(2)).clerk().get('old'), 'v');
-  await replaced;
-});
+repeatTest(
+  'settings: on old data, a majority with one session TTL replaces the rest',
+  async (t) => {
+    const { folder, start, warnings, writeOldData } = await servers(t);
+    await writeOldData();
+    const abort = new AbortController();
+    const odd = start(2, { sessionTtlMs: 2000, signal: abort.signal });
+    t.teardown(() => abort.abort());
+    const [store] = await Promise.all([start(0), start(1)]);
+    await until(() =>
+      warnings.some((it) => /sessionTtlMs: 2000.*finish-upgrade.*replace/.test(it)),
+    );
+    await store.clerk().put('k', 'v');
+    abort.abort();
+    await t.rejects(odd, { code: 'INTERRUPTED' }, 'the odd server has never served');
+    await store.admin().finishUpgrade(['s2']);
+    t.equal((await store.admin().status()).clusterVersion, CLUSTER_VERSION);
+    rmSync(join(folder, 's2'), { recursive: true });
+    const replaced = store.admin().replace('s2', 's2');
+    t.equal(await (await start(2)).clerk().get('old'), 'v');
+    await replaced;
+  },
+);
 
-test('settings: on old data without such a majority, the advised recovery works', async (t) => {
-  const { folder, start, warnings, writeOldData } = await servers(t);
-  await writeOldData();
-  const abort = new AbortController();
-  t.teardown(() => abort.abort());
-  const waiting = [0, 1, 2].map((at) => {
-    return start(at, { sessionTtlMs: 60_000 * (1 + at), signal: abort.signal });
-  });
-  await until(() => warnings.some((it) => /sessionTtlMs.*conclave recover/.test(it)));
-  abort.abort();
-  for (const started of waiting) await t.rejects(started, { code: 'INTERRUPTED' });
-  const dataDir = join(folder, 's0');
-  await recover({ dataDir, confirm: () => true });
-  await using store = await startStore({ dataDir });
-  t.equal(await store.clerk().get('old'), 'v');
-});
+repeatTest(
+  'settings: on old data without such a majority, the advised recovery works',
+  async (t) => {
+    const { folder, start, warnings, writeOldData } = await servers(t);
+    await writeOldData();
+    const abort = new AbortController();
+    t.teardown(() => abort.abort());
+    const waiting = [0, 1, 2].map((at) => {
+      return start(at, { sessionTtlMs: 60_000 * (1 + at), signal: abort.signal });
+    });
+    await until(() => warnings.some((it) => /sessionTtlMs.*conclave recover/.test(it)));
+    abort.abort();
+    for (const started of waiting) await t.rejects(started, { code: 'INTERRUPTED' });
+    const dataDir = join(folder, 's0');
+    await recover({ dataDir, confirm: () => true });
+    await using store = await startStore({ dataDir });
+    t.equal(await store.clerk().get('old'), 'v');
+  },
+);

@@ -105,7 +105,7 @@ test('identity: a server that has lost its disk does not serve a second cluster'
   t.equal(await ask(a.process.port, 'GET', 'lock'), 'first', 'the advice works');
 });
 
-test('identity: a recovered cluster never serves next to the old one', async (t) => {
+repeatTest('identity: a recovered cluster never serves next to the old one', async (t) => {
   const { all } = await startCluster(t);
   const [a, b, c] = all;
   const id = /^cluster (\w{16})$/m.exec((await admin(a, 'status')).stdout)?.[1];
@@ -158,7 +158,7 @@ repeatTest('identity: two stores that list each other do not both serve', async 
   t.match(await get(a, '/metrics'), /^conclave_serving 1$/m, 'the kept side resumes');
 });
 
-test('identity: a copy from before the cluster grew does not serve alone', async (t) => {
+repeatTest('identity: a copy from before the cluster grew does not serve alone', async (t) => {
   const machine = machinesOf(t);
   const [a, b, copy] = [await machine('a'), await machine('b'), await machine('a', 'copy')];
   await start(a, [a]).ready();
@@ -196,26 +196,35 @@ repeatTest('identity: a staging copy never contacts production', async (t) => {
   }
 });
 
-test('identity: an old copy at a new address cannot elect a leader that lacks writes', async (t) => {
-  const { machine, all } = await startCluster(t);
-  const [a, b, c] = all;
-  const copy = await machine('a', 'copy');
-  await copyDisk(a, copy);
-  await kill(c);
-  t.equal(await ask(b.process.port, 'SET', 'k', 'acknowledged'), 'OK');
-  await kill(a, b);
+repeatTest(
+  'identity: an old copy at a new address cannot elect a leader that lacks writes',
+  async (t) => {
+    const { machine, all } = await startCluster(t);
+    const [a, b, c] = all;
+    const copy = await machine('a', 'copy');
+    await copyDisk(a, copy);
+    await kill(c);
+    t.equal(await ask(b.process.port, 'SET', 'k', 'acknowledged'), 'OK');
+    await kill(a, b);
 
-  start(c, all);
-  const waits = /may be an old copy.* until it has reached .*@b/;
-  t.match(await refusalOf(start(copy, [copy, b, c]), waits), waits);
-  await Promise.all([start(b, all), c.process, copy.process].map((it) => it.ready()));
-  await kill(b);
-  t.equal(await ask(copy.process.port, 'GET', 'k'), 'acknowledged', 'it votes once it caught up');
-  await kill(copy);
-  const moved = start({ ...copy, peer: a.peer }, [a, c]);
-  t.teardown(() => moved.end('SIGKILL'));
-  await moved.until(() => /has moved from/.test(moved.stderr) && moved.stderr.includes('waiting'));
-  await moved.end('SIGKILL');
-  await start(copy, [copy, b, c]).ready();
-  t.equal(await ask(c.process.port, 'DBSIZE'), 1, 'back at its address, it needs only a majority');
-});
+    start(c, all);
+    const waits = /may be an old copy.* until it has reached .*@b/;
+    t.match(await refusalOf(start(copy, [copy, b, c]), waits), waits);
+    await Promise.all([start(b, all), c.process, copy.process].map((it) => it.ready()));
+    await kill(b);
+    t.equal(await ask(copy.process.port, 'GET', 'k'), 'acknowledged', 'it votes once it caught up');
+    await kill(copy);
+    const moved = start({ ...copy, peer: a.peer }, [a, c]);
+    t.teardown(() => moved.end('SIGKILL'));
+    await moved.until(
+      () => /has moved from/.test(moved.stderr) && moved.stderr.includes('waiting'),
+    );
+    await moved.end('SIGKILL');
+    await start(copy, [copy, b, c]).ready();
+    t.equal(
+      await ask(c.process.port, 'DBSIZE'),
+      1,
+      'back at its address, it needs only a majority',
+    );
+  },
+);

@@ -1,6 +1,6 @@
 /** Restarts, `admin status`, metrics and logs during shard moves. */
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
 import {
   type LogRecord,
@@ -9,6 +9,7 @@ import {
   startStore,
   startTelemetry,
 } from '../../../src/entry/lazy.js';
+import { repeatTest, test } from '../../repeats.js';
 import { conclaveHere } from '../../tools/cli/in-process.js';
 import { until } from '../../until.js';
 import { ask, freePorts } from '../bootstrap/fleet.js';
@@ -36,7 +37,7 @@ async function observed(t: Test) {
   return { telemetry, records, untilMoves };
 }
 
-test('a server that restarts during moves serves every shard, and is ready', async (t) => {
+repeatTest('a server that restarts during moves serves every shard, and is ready', async (t) => {
   const folder = t.testdir();
   const ports = await freePorts(3);
   const start = (peerPort: number, more = {}) => {
@@ -74,7 +75,7 @@ test('a server that restarts during moves serves every shard, and is ready', asy
   await untilMoves(4);
 });
 
-test('a new or restored store has all its shards when it has started', async (t) => {
+repeatTest('a new or restored store has all its shards when it has started', async (t) => {
   const from = join(t.testdir(), 'backup');
   const dataDir = join(t.testdirName, 'restored');
   const size = { groups: 3, replicas: 1 };
