@@ -1,8 +1,8 @@
 /** Rolling deploys and rollbacks with real stores and remote clients. */
 import { EventEmitter, once } from 'node:events';
-import { test } from 'tap';
 import { assign, createMachine } from 'xstate';
 import { connectDurable, type Migrate, startDurable } from '../../../src/entry/durable.js';
+import { repeatTest, test } from '../../repeats.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 
 const OUTDATED = { code: 'INCOMPATIBLE', message: /a later deploy/ };
@@ -76,7 +76,7 @@ test('with attach, a restart is no rollback, but a hot reload that undoes an edi
   await t.resolves(undone.get('account', 'ann').send(DEPOSIT));
 });
 
-test('with attach, the only process of a directory rolls back at once', async (t) => {
+repeatTest('with attach, the only process of a directory rolls back at once', async (t) => {
   const options = { dataDir: t.testdir(), replicas: 1, attach: true, onError: () => {} };
   const start = (version: string) => startDurable({ ...options, machines: account(version, 1) });
   for (const version of ['1', '2', '1']) {
@@ -92,7 +92,7 @@ test('with attach, the only process of a directory rolls back at once', async (t
   await t.rejects(restarted.get('account', 'ann').send(DEPOSIT), OUTDATED);
 });
 
-test('a hot reload of a remote client moves the timers to the newest handle', async (t) => {
+repeatTest('a hot reload of a remote client moves the timers to the newest handle', async (t) => {
   const [peerPort = 0] = await freePorts(1);
   const servers = [`127.0.0.1:${peerPort}`];
   const other = { other: createMachine({}) };

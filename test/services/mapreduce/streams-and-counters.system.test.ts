@@ -2,11 +2,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { type JobControl, type MapReduceOptions, mapReduce } from '../../../src/entry/lazy.js';
 import { planElsewhere } from '../../../src/services/mapreduce/external/plan-elsewhere.js';
 import { PlannedJob } from '../../../src/services/mapreduce/external/planned-job.js';
 import { runPlannedTask } from '../../../src/services/mapreduce/external/planned-task.js';
+import { repeatTest, test } from '../../repeats.js';
 import { conclave } from '../../tools/cli/child.js';
 import {
   BOOKS,
@@ -80,7 +81,7 @@ test('lost map output counts once, even if reduceIterator catches the read error
   t.same(counters, { maps: 2, reduces: 1, values: 100_000 });
 });
 
-test('counters survive a failover of the replicated coordinator', async (t) => {
+repeatTest('counters survive a failover of the replicated coordinator', async (t) => {
   const app = `import { existsSync, writeFileSync } from 'node:fs';
     export const map = (file, text, emit, { count }) => (count('maps'), [['k', file]]);
     export async function reduce(key, values, { count }) {

@@ -174,16 +174,19 @@ test('recover and restore: after a crash no server starts, and a repeat finishes
   t.equal(await keysIn(dataDir, 300), 300);
 });
 
-test('recover: a second recovery of the same data keeps its files in a new folder', async (t) => {
-  const root = t.testdir();
-  unpackReleased(root, 'released-0.1.1');
-  const dataDir = join(root, 'server-2');
-  const { keptIn: first = '' } = await recover({ dataDir, confirm });
-  // The operator goes back to the old files, and recovers again.
-  for (const name of ['restore.backup', 'restore.json']) rmSync(join(dataDir, name));
-  copyDirectory(first, dataDir);
-  const { keptIn: second = '' } = await recover({ dataDir, confirm });
-  t.not(second, first);
-  t.same(filesOf(second), filesOf(first));
-  t.notOk(readdirSync(dataDir).includes('shards.json'), 'the old files were moved aside');
-});
+repeatTest(
+  'recover: a second recovery of the same data keeps its files in a new folder',
+  async (t) => {
+    const root = t.testdir();
+    unpackReleased(root, 'released-0.1.1');
+    const dataDir = join(root, 'server-2');
+    const { keptIn: first = '' } = await recover({ dataDir, confirm });
+    // The operator goes back to the old files, and recovers again.
+    for (const name of ['restore.backup', 'restore.json']) rmSync(join(dataDir, name));
+    copyDirectory(first, dataDir);
+    const { keptIn: second = '' } = await recover({ dataDir, confirm });
+    t.not(second, first);
+    t.same(filesOf(second), filesOf(first));
+    t.notOk(readdirSync(dataDir).includes('shards.json'), 'the old files were moved aside');
+  },
+);

@@ -1,8 +1,9 @@
 /** Runs the commands of `docs/operating/from-redis.md` between a real Redis and Conclave. */
 import { randomBytes } from 'node:crypto';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { startServer } from '../../../src/services/redis/index.js';
 import { blocksUnder, runCommand } from '../../docs/procedures.js';
+import { repeatTest, test } from '../../repeats.js';
 import { until } from '../../until.js';
 import { whyNoRedis } from './differential/servers.js';
 import { type Connected, redisIn } from './redis-process.js';
@@ -124,7 +125,7 @@ for (const route of [MIGRATE, PIPE]) {
     t.equal(await pair.redis.client.ask('DBSIZE'), 4, 'Redis keeps them');
   });
 
-  test(`${route}: a key beyond Conclave's limits is an error`, { skip }, async (t) => {
+  repeatTest(`${route}: a key beyond Conclave's limits is an error`, { skip }, async (t) => {
     const pair = await startPair(t, '--databases', '17');
     for (const [stdout, ...commands] of [
       [/key is too long/, `SET ${'k'.repeat(70_000)} v`],
@@ -137,21 +138,25 @@ for (const route of [MIGRATE, PIPE]) {
   });
 }
 
-test('an RDB file or an old AOF is imported through a temporary Redis', { skip }, async (t) => {
-  const pair = await startPair(t, '--appendonly', 'yes');
-  await fill(pair.redis);
-  await send(pair.redis, 'SAVE');
-  await t.rejects(run(pair, 'conclave restore dump.rdb --data new'), {
-    code: 1,
-    stdout: /Redis RDB file/,
-  });
-  for (const appendonly of ['no', 'yes']) {
-    await send(pair.conclave, 'FLUSHALL', 'FUNCTION FLUSH');
-    const redis = await redisIn(t, pair.folder, '--appendonly', appendonly);
-    await follow({ ...pair, redis }, MIGRATE);
-    await assertCopied(t, pair);
-  }
-});
+repeatTest(
+  'an RDB file or an old AOF is imported through a temporary Redis',
+  { skip },
+  async (t) => {
+    const pair = await startPair(t, '--appendonly', 'yes');
+    await fill(pair.redis);
+    await send(pair.redis, 'SAVE');
+    await t.rejects(run(pair, 'conclave restore dump.rdb --data new'), {
+      code: 1,
+      stdout: /Redis RDB file/,
+    });
+    for (const appendonly of ['no', 'yes']) {
+      await send(pair.conclave, 'FLUSHALL', 'FUNCTION FLUSH');
+      const redis = await redisIn(t, pair.folder, '--appendonly', appendonly);
+      await follow({ ...pair, redis }, MIGRATE);
+      await assertCopied(t, pair);
+    }
+  },
+);
 
 test('--pipe: a MULTI block is applied, or rejected as a whole with an error', {
   skip,

@@ -14,9 +14,10 @@ import files from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { MessagePort } from 'node:worker_threads';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { sleepSync } from '../../../src/runtime/storage/files/held-files.js';
 import { checkBackup } from '../../../src/services/system/storage/backup-files.js';
+import { repeatTest, test } from '../../repeats.js';
 import { until } from '../../until.js';
 import { addNotes, bankModule, countsOf, FIRST, KEYS, segmentsOf } from './lost-files.js';
 import { FOREVER, starterOf } from './module-project.js';
@@ -169,7 +170,7 @@ test('backup: it has the actors that are down, have failed, or are not in the mo
   for (const path of paths) t.equal(await depositsIn(path, { skipIncompatible: true }), 11, path);
 });
 
-test('backup: it does not omit unused state that is corrupt or incomplete', async (t) => {
+repeatTest('backup: it does not omit unused state that is corrupt or incomplete', async (t) => {
   const start = starterOf(t, MODULES);
   const folder = t.testdir();
   const system = await start('bank', { dataDir: join(folder, 'live') });
@@ -233,7 +234,7 @@ test('backup: a restored directory keeps working, and a damaged backup is refuse
   t.equal(await depositsIn(whole), 21);
 });
 
-test('backup: a failure leaves no files, and releases the actors', async (t) => {
+repeatTest('backup: a failure leaves no files, and releases the actors', async (t) => {
   const { start, system, depositsIn, folder } = await smallBank(t);
   const path = join(folder, 'backup');
   const assertHarmless = async (): Promise<void> => {
@@ -292,31 +293,34 @@ test('backup: a failure leaves no files, and releases the actors', async (t) => 
   t.equal((await contextsOf(again)).get('1').deposits, 4);
 });
 
-test('backup: an empty directory stays in place, and no part of a backup starts', async (t) => {
-  const { start, system, depositsIn, folder } = await smallBank(t);
-  const volume = join(folder, 'volume');
-  mkdirSync(join(volume, 'lost+found'), { recursive: true, mode: 0o750 });
-  symlinkSync(volume, join(folder, 'link'));
-  const before = statSync(volume);
-  const crashes: string[] = [];
-  let isFull = true;
-  beforeEachFile(t, async () => {
-    if (isFull) throw new Error('no space');
-    crashes.push(join(folder, `${crashes.length}`));
-    cpSync(volume, crashes.at(-1) as string, { recursive: true });
-  });
-  await t.rejects(system.backup(volume, FOREVER), { code: 'OUTPUT' });
-  t.same(readdirSync(volume), ['lost+found']);
-  isFull = false;
-  await system.backup(join(folder, 'link'), FOREVER);
-  t.has(statSync(volume), { ino: before.ino, mode: before.mode });
-  await t.rejects(system.backup(volume, FOREVER), { message: /overwrites nothing/ });
-  t.ok(crashes.length > 2);
-  for (const dataDir of crashes) {
-    await t.rejects(start('bank', { dataDir }), { code: 'DATA_VERSION' });
-  }
-  t.equal(await depositsIn(volume), 11);
-});
+repeatTest(
+  'backup: an empty directory stays in place, and no part of a backup starts',
+  async (t) => {
+    const { start, system, depositsIn, folder } = await smallBank(t);
+    const volume = join(folder, 'volume');
+    mkdirSync(join(volume, 'lost+found'), { recursive: true, mode: 0o750 });
+    symlinkSync(volume, join(folder, 'link'));
+    const before = statSync(volume);
+    const crashes: string[] = [];
+    let isFull = true;
+    beforeEachFile(t, async () => {
+      if (isFull) throw new Error('no space');
+      crashes.push(join(folder, `${crashes.length}`));
+      cpSync(volume, crashes.at(-1) as string, { recursive: true });
+    });
+    await t.rejects(system.backup(volume, FOREVER), { code: 'OUTPUT' });
+    t.same(readdirSync(volume), ['lost+found']);
+    isFull = false;
+    await system.backup(join(folder, 'link'), FOREVER);
+    t.has(statSync(volume), { ino: before.ino, mode: before.mode });
+    await t.rejects(system.backup(volume, FOREVER), { message: /overwrites nothing/ });
+    t.ok(crashes.length > 2);
+    for (const dataDir of crashes) {
+      await t.rejects(start('bank', { dataDir }), { code: 'DATA_VERSION' });
+    }
+    t.equal(await depositsIn(volume), 11);
+  },
+);
 
 test('backup: a partition that needs several segments is restored whole', async (t) => {
   const start = starterOf(t, { notes: bankModule() });

@@ -9,7 +9,7 @@ import { readAttachPort } from '../../../src/store/remote/attach-port.js';
 import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { RemoteStore } from '../../../src/store/remote/remote-store.js';
 import type { Candidate } from '../../../src/store/remote/server-connector.js';
-import { firstOrRest, scaledTest, test } from '../../repeats.js';
+import { firstOrRest, repeatTest, scaledTest, test } from '../../repeats.js';
 import { until } from '../../until.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
@@ -171,7 +171,7 @@ for (const layout of [{}, { groups: 1, shards: 2 }]) {
   });
 }
 
-test('attach: the advice of DATA_LOCKED fits the owner', async (t) => {
+repeatTest('attach: the advice of DATA_LOCKED fits the owner', async (t) => {
   const dataDir = t.testdir();
   const owner = await startStore({ dataDir, replicas: 1 });
   t.teardown(() => owner.close());

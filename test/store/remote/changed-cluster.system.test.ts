@@ -1,7 +1,7 @@
 /** The servers of a cluster are replaced, or restored from a backup, while clients are running. */
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { createMachine } from 'xstate';
 import {
   connectDurable,
@@ -10,6 +10,7 @@ import {
   startDurable,
   startStore,
 } from '../../../src/entry/lazy.js';
+import { repeatTest, test } from '../../repeats.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { open, startServers } from './servers.js';
 
@@ -56,7 +57,7 @@ test('changed cluster: after a restore, every call of a store client gives the r
   t.equal(await (await open(t, servers)).clerk().get('k'), null);
 });
 
-test('changed cluster: after a restore, every durable call gives the reason', async (t) => {
+repeatTest('changed cluster: after a restore, every durable call gives the reason', async (t) => {
   const [folder, [peerPort = 0]] = [t.testdir(), await freePorts(1)];
   const machines = { door: createMachine({ on: { knock: {} } }) };
   const options = { machines, join: [`127.0.0.1:${peerPort}`], peerPort, replicas: 1 };

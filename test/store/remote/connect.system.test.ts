@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { test } from 'tap';
 import { connectDurable, connectStore, startTelemetry } from '../../../src/entry/lazy.js';
 import { clientFrame, TO_SERVER } from '../../../src/store/remote/client-protocol.js';
+import { repeatTest, test } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { conclave } from '../../tools/cli/child.js';
 import { conclaveHere } from '../../tools/cli/in-process.js';
@@ -38,55 +38,58 @@ test('connectStore: clerks, locks and elections follow shard moves and a failove
   });
 });
 
-test('connectStore: a server limits its clients, and forgets them when they go', async (t) => {
-  const telemetry = await startTelemetry({ logLevel: 'error' });
-  t.teardown(() => telemetry.close());
-  const space = { freeBytes: 2 ** 40, reserveBytes: 2 ** 20 };
-  const { servers, ports } = await startServers(t, 1, {
-    telemetry,
-    replicas: 1,
-    diskSpace: async () => space,
-  });
-  const hasClients = async (count: number) =>
-    new RegExp(`^conclave_remote_clients\\S* ${count}$`, 'm').test(await telemetry.metrics());
-  const clients = [];
-  while (clients.length < 300) clients.push(await open(t, servers));
-  await Promise.all(clients.map((it) => it.clerk().append('k', 'x')));
-  t.ok(await hasClients(300));
-  await Promise.all(clients.map((it) => it.close()));
-  const hello = {
-    type: 'hello',
-    protocol: 1,
-    role: 'caller',
-    secret: '',
-    token: '',
-    routesByGroup: true,
-    isSpare: false,
-  } as const;
-  for (const bytes of [
-    [1, 0, 0, 1],
-    [2, 0, 0, 0, 8, 99],
-    [2, 0, 0, 0, 8, 2],
-    [1, 0, 0, 0, 7],
-  ]) {
-    const socket = connect(ports[0] as number, '127.0.0.1');
-    socket.write(clientFrame(TO_SERVER, hello));
-    await once(socket, 'readable');
-    socket.write(Uint8Array.from(bytes));
-    t.match(String(Buffer.concat(await socket.toArray())), 'invalid request');
-  }
-  await until(() => hasClients(0));
-  const clerk = (await open(t, servers)).clerk();
-  t.equal((await clerk.get('k'))?.length, 300);
-  await clerk.put('large', new Uint8Array(14 * 2 ** 20));
-  t.equal((await clerk.getBytes('large'))?.length, 14 * 2 ** 20);
-  space.freeBytes = 0;
-  await t.rejects(
-    until(() => clerk.put('k', 'v').then(() => false)),
-    { code: 'DISK_FULL' },
-  );
-  t.ok(await clerk.delete('k'));
-});
+repeatTest(
+  'connectStore: a server limits its clients, and forgets them when they go',
+  async (t) => {
+    const telemetry = await startTelemetry({ logLevel: 'error' });
+    t.teardown(() => telemetry.close());
+    const space = { freeBytes: 2 ** 40, reserveBytes: 2 ** 20 };
+    const { servers, ports } = await startServers(t, 1, {
+      telemetry,
+      replicas: 1,
+      diskSpace: async () => space,
+    });
+    const hasClients = async (count: number) =>
+      new RegExp(`^conclave_remote_clients\\S* ${count}$`, 'm').test(await telemetry.metrics());
+    const clients = [];
+    while (clients.length < 300) clients.push(await open(t, servers));
+    await Promise.all(clients.map((it) => it.clerk().append('k', 'x')));
+    t.ok(await hasClients(300));
+    await Promise.all(clients.map((it) => it.close()));
+    const hello = {
+      type: 'hello',
+      protocol: 1,
+      role: 'caller',
+      secret: '',
+      token: '',
+      routesByGroup: true,
+      isSpare: false,
+    } as const;
+    for (const bytes of [
+      [1, 0, 0, 1],
+      [2, 0, 0, 0, 8, 99],
+      [2, 0, 0, 0, 8, 2],
+      [1, 0, 0, 0, 7],
+    ]) {
+      const socket = connect(ports[0] as number, '127.0.0.1');
+      socket.write(clientFrame(TO_SERVER, hello));
+      await once(socket, 'readable');
+      socket.write(Uint8Array.from(bytes));
+      t.match(String(Buffer.concat(await socket.toArray())), 'invalid request');
+    }
+    await until(() => hasClients(0));
+    const clerk = (await open(t, servers)).clerk();
+    t.equal((await clerk.get('k'))?.length, 300);
+    await clerk.put('large', new Uint8Array(14 * 2 ** 20));
+    t.equal((await clerk.getBytes('large'))?.length, 14 * 2 ** 20);
+    space.freeBytes = 0;
+    await t.rejects(
+      until(() => clerk.put('k', 'v').then(() => false)),
+      { code: 'DISK_FULL' },
+    );
+    t.ok(await clerk.delete('k'));
+  },
+);
 
 test('connectStore: invalid options and absent servers are reported', async (t) => {
   const servers = [`127.0.0.1:${await freePorts(1)}`];

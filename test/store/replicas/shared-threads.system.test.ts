@@ -2,9 +2,10 @@
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Worker } from 'node:worker_threads';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import type { SystemEvent } from '../../../src/index.js';
 import { startStore } from '../../../src/services/kv/index.js';
+import { repeatTest, test } from '../../repeats.js';
 import { pairOf } from '../../runtime/gateway/pair.js';
 import { holdBackgroundCalls } from '../../runtime/storage/background-calls.js';
 import { type Shown, WireClient } from '../../services/redis/wire-client.js';
@@ -93,33 +94,37 @@ const stallOfGroup1 = (trigger: string): string => `
   };
   require('node:module').syncBuiltinESMExports();`;
 
-test('shared threads: a stalled log does not hold up its neighbours', {
-  skip: noProc,
-}, async (t) => {
-  const words = ['--groups', '2', '--shards', '2', '--threads', '1'];
-  const fleet = await Fleet.of(t, ['a', 'b', 'c'], ...words);
-  const [preload, trigger] = [join(t.testdirName, 'stall.cjs'), join(t.testdirName, 'trigger')];
-  writeFileSync(preload, stallOfGroup1(trigger));
-  const nodeOptions = `--require ${preload}`;
-  const servers = ['a', 'b', 'c'].map((name) => fleet.start(name, { nodeOptions }));
-  const [port = 0] = await Promise.all(servers.map((it) => it.ready()));
-  const client = new WireClient(port);
-  t.teardown(() => client.close());
-  await ask(port, 'SET', KEY_OF_1, '0');
+repeatTest(
+  'shared threads: a stalled log does not hold up its neighbours',
+  {
+    skip: noProc,
+  },
+  async (t) => {
+    const words = ['--groups', '2', '--shards', '2', '--threads', '1'];
+    const fleet = await Fleet.of(t, ['a', 'b', 'c'], ...words);
+    const [preload, trigger] = [join(t.testdirName, 'stall.cjs'), join(t.testdirName, 'trigger')];
+    writeFileSync(preload, stallOfGroup1(trigger));
+    const nodeOptions = `--require ${preload}`;
+    const servers = ['a', 'b', 'c'].map((name) => fleet.start(name, { nodeOptions }));
+    const [port = 0] = await Promise.all(servers.map((it) => it.ready()));
+    const client = new WireClient(port);
+    t.teardown(() => client.close());
+    await ask(port, 'SET', KEY_OF_1, '0');
 
-  writeFileSync(trigger, '');
-  let reply: Shown | undefined;
-  // A large write is synced in the group's own log, and not in the shared journal.
-  const stalled = client.ask('SET', KEY_OF_1, '1'.repeat(100_000)).then((it) => {
-    reply = it;
-  });
-  for (let count = 0; count < 20; count++) await ask(port, 'SET', KEY_OF_2, `${count}`);
-  t.equal(await ask(port, 'GET', KEY_OF_2), '19', 'group 2 takes writes');
-  t.not(reply, 'OK', 'while group 1 waits for its disks');
-  rmSync(trigger);
-  await stalled;
-  t.equal(await ask(port, 'SET', KEY_OF_1, '2'), 'OK');
-});
+    writeFileSync(trigger, '');
+    let reply: Shown | undefined;
+    // A large write is synced in the group's own log, and not in the shared journal.
+    const stalled = client.ask('SET', KEY_OF_1, '1'.repeat(100_000)).then((it) => {
+      reply = it;
+    });
+    for (let count = 0; count < 20; count++) await ask(port, 'SET', KEY_OF_2, `${count}`);
+    t.equal(await ask(port, 'GET', KEY_OF_2), '19', 'group 2 takes writes');
+    t.not(reply, 'OK', 'while group 1 waits for its disks');
+    rmSync(trigger);
+    await stalled;
+    t.equal(await ask(port, 'SET', KEY_OF_1, '2'), 'OK');
+  },
+);
 
 test('shared threads: a paused endpoint holds its messages until it is resumed', async (t) => {
   const { a, b } = await pairOf(t, { gatewayThread: { index: 0, limits: {} } });
