@@ -18,7 +18,7 @@ import { startServer } from '../../../src/services/redis/index.js';
 import { startSystem } from '../../../src/services/system/index.js';
 import { connectToServers } from '../../../src/store/remote/connect.js';
 import { pathsBelow } from '../../paths-below.js';
-import { HAS_REPEATS, isSelected, repeatTest, scaledTest } from '../../repeats.js';
+import { isSelected, repeatTest, scaledTest, test } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
@@ -51,11 +51,11 @@ import { SYSTEM_MODULE, VALUES } from './released-system.js';
 file.setTimeout(0);
 
 const root = file.testdir();
-/** The system suite opens the data of the last release, and the extended suite all earlier data. */
-const selected = (releases: readonly string[]) =>
-  releases.filter((it) => isSelected(it, RECORDED.slice(-1)));
-const RELEASES = selected(['0.1.1', '0.2.0', ...RECORDED]);
+const RELEASES = ['0.1.1', '0.2.0', ...RECORDED];
 for (const release of RELEASES) unpackReleased(join(root, release), `released-${release}`);
+/** The system suite opens one server of each release, and all data of the last. */
+const selected = (releases: readonly string[]) =>
+  releases.filter((it) => isSelected(it, RELEASES.slice(-1)));
 const clusterVersionOf = (release: string): number =>
   Number(readFileSync(join(root, release, 'cluster-version'), 'utf8'));
 /** A backup does not fix the number of replicas, and one replica is enough to read it. */
@@ -83,17 +83,13 @@ async function checkRedisData(t: Test, port: number, isRestored = false): Promis
   wire.close();
 }
 
-const EARLY_SERVERS = [
+for (const [name, storedVersion] of [
   ['0.1.1/serve-killed', 1],
   ['0.1.1/serve-stopped', 1],
   ['0.2.0/serve-killed', 2],
-] as const;
-
-for (const [name, storedVersion] of [
-  ...(HAS_REPEATS ? EARLY_SERVERS : []),
-  ...selected(RECORDED).map((it) => [`${it}/serve-killed`, clusterVersionOf(it)] as const),
-]) {
-  scaledTest(`${name} opens, and gets the new format version`, async (t) => {
+  ...RECORDED.map((it) => [`${it}/serve-killed`, clusterVersionOf(it)] as const),
+] as const) {
+  test(`${name} opens, and gets the new format version`, async (t) => {
     const dataDir = join(root, name);
     const version = () =>
       JSON.parse(readFileSync(join(dataDir, 'conclave-data.json'), 'utf8')).version;
@@ -139,7 +135,7 @@ repeatTest('0.1.1: a cluster of three servers opens, and its topology can change
   await checkRedisData(t, servers[2]?.port ?? 0);
 });
 
-for (const release of RELEASES) {
+for (const release of selected(RELEASES)) {
   scaledTest(`${release}: the stores and the state machine of a program open`, async (t) => {
     for (const name of ['store-data', 'shard-data']) {
       const store = await startStore({ dataDir: join(root, release, name) });
