@@ -46,8 +46,8 @@ for (const [name, signal] of CASES) {
     });
     const hasServer = () => serversIn(directory).length > 0;
     const hasLocalDirectory = () => readdirSync(directory).length > 1;
-    const hasTwoSteps = () => stderr.split(`${name}: `).length > 2;
-    await until(() => hasServer() || hasLocalDirectory() || hasTwoSteps());
+    const hasThreeSteps = () => stderr.split(`${name}: `).length > 3;
+    await until(() => hasServer() || hasLocalDirectory() || hasThreeSteps());
     process.kill(-(child.pid as number), signal);
     t.same(await exited, signal === 'SIGINT' ? [130, null] : [null, signal], stderr);
     // Without its supervisor, the benchmark cleans up by itself.

@@ -1,4 +1,4 @@
-/** Uses every command, port and entry point, in each form in which users get Conclave. */
+/** Installs Conclave in each supported form, and uses every command, port and entry point. */
 import { spawnSync } from 'node:child_process';
 import {
   cpSync,
@@ -64,7 +64,7 @@ if (HAS_REPEATS) {
     await useTools(t, installation.entry, join(clone, 'tools'));
   });
 
-  // It has the files of the tarball, so this checks only its command and its dependencies.
+  // A git URL installs the same files as the tarball, so one command and the library are enough.
   scaledTest('a git URL works', { timeout: 0 }, async (t) => {
     const { project, entry } = await installGitUrl(clone, git);
     t.match(await run(project, entry, 'charts', 'task'), /^<svg /);
@@ -184,7 +184,8 @@ console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
   const config = { compilerOptions, files: ['use.mts'] };
   writeFileSync(join(tarball, 'tsconfig.json'), JSON.stringify(config));
   const tsc = join(ROOT, 'node_modules/typescript-7/bin/tsc');
-  const { stdout } = spawnSync(process.execPath, [tsc, '--listFiles'], { cwd: tarball });
+  const flags = ['--listFiles', '--pretty', 'false'];
+  const { stdout } = spawnSync(process.execPath, [tsc, ...flags], { cwd: tarball });
   const printed = `${stdout}`.split('\n');
   const ours = printed.filter((it) => /node_modules\/conclave\/.*\.d\.ts$/.test(it));
   t.ok(ours.length > subpaths.length, 'the declarations have been found');

@@ -59,7 +59,7 @@ export class Cluster {
     await this.fleet.get(name).end('SIGKILL');
   }
 
-  /** Runs a command line of this release against a server. */
+  /** Runs a command line of this release against a server, in the test's process. */
   run(name: string, words: readonly string[]) {
     return conclaveHere([...words, '--port', String(this.fleet.get(name).port)]);
   }

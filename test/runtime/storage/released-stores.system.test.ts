@@ -407,7 +407,7 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
     t.same(await raffle.read(undefined), JSON.parse(readFileSync(pathOf('raffle.json'), 'utf8')));
   });
 
-  // The copy is made before an earlier test opens and upgrades the directory.
+  // Copy the directory now, because another test upgrades it.
   cpSync(pathOf('entries-data'), pathOf('deleted-data'), { recursive: true });
   scaledTest(`${release}: a deleted key does not repeat its versions`, async (t) => {
     await using store = await startStore({ dataDir: pathOf('deleted-data') });

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { t as file } from 'tap';
 import { SCENARIOS, simulate } from '../../../src/tools/sim-api/index.js';
-import { HAS_REPEATS, scaledTest, seedsFrom, test } from '../../repeats.js';
+import { scaledTest, seedsFrom, test } from '../../repeats.js';
 
 file.setTimeout(0);
 
@@ -44,9 +44,8 @@ for (const scenario of SCENARIOS) {
     });
   }
 
-  // In the system suite, `all-bugs.system.test.ts` injects bugs into every scenario.
-  if (!HAS_REPEATS) continue;
-  scaledTest(`${scenario.name}: an injected bug is caught (${bug})`, (t) => {
+  // In the extended suite, `all-bugs.system.test.ts` injects every bug.
+  test(`${scenario.name}: an injected bug is caught (${bug})`, (t) => {
     let seed = 1;
     while (run(seed, { bug }).violations.length === 0 && seed < 20) seed++;
     t.ok(seed < 20, `by seed ${seed}`);

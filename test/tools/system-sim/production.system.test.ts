@@ -6,6 +6,7 @@ import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { t as file, type Test } from 'tap';
+import { DEFAULT_FAULTS } from '../../../src/services/system/define.js';
 import { senderOf } from '../../../src/services/system/index.js';
 import { firstOrRest, repeatTest, scaledTest, test } from '../../repeats.js';
 import { conclaveHere } from '../cli/in-process.js';
@@ -41,7 +42,7 @@ async function sim(t: Test, source: string, ...words: string[]) {
 
 /** Returns the failure of the exhaustive search and that of the seeds, without the command. */
 function failuresOf(config: object): (string | undefined)[] {
-  const system = { ...config, lossy: false, faults: { crash: true, delay: true } };
+  const system = { lossy: false, faults: DEFAULT_FAULTS, ...config };
   return [explored(system, { budget: 1 }).failure, search(system, { seeds: 20 }).failures[0]];
 }
 
@@ -79,11 +80,15 @@ scaledTest(
       t.same([code, written], [1, []], body);
       t.match(all, new RegExp(`the action 'mail' ${deed}.*stubs: \\{ 'mail'`, 's'));
     }
-    const atStart = systemWith(WRITE).replace("initial: 'open'", "initial: 'paid'");
-    const { code, written } = await sim(t, atStart, '--exhaustive');
-    t.same([code, written, connections], [1, [], 0]);
+    t.equal(connections, 0);
   },
 );
+
+test('sim: the entry action of an initial state does no real I/O', async (t) => {
+  const atStart = systemWith(WRITE).replace("initial: 'open'", "initial: 'paid'");
+  const { code, written } = await sim(t, atStart, '--exhaustive');
+  t.same([code, written], [1, []]);
+});
 
 repeatTest(
   'sim: an action cannot write to a stream or a session that the module has opened',
@@ -201,6 +206,7 @@ test('sim: a request with create: false creates no member', async (t) => {
   const config = (fields: object) => ({
     families: { order: actorOf({ context: { items: 0 }, on }, { persist: true }) },
     requests: { order: { keys: ['A'], events: ['add', { send: 'pay', ...fields }] } },
+    faults: { crash: true, delay: true },
     invariant: (_: unknown, { families }: any) =>
       [...families.order.values()].every((it) => it.context.items > 0),
   });
