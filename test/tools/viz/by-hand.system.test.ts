@@ -117,6 +117,17 @@ async function findMember(page: Page): Promise<void> {
   await shows(page, '.member-lookup output', /open.*\[x\]/);
 }
 
+/** Replays the run up to the wait at which it has paused. */
+async function replay(page: Page): Promise<void> {
+  // The prompt is drawn later than the button. A slow replay cannot end before the prompt is empty.
+  await page.evaluate('conclave.setSpeed(0.01)');
+  await click(page, 'Replay');
+  await shows(page, '#play', 'Pause');
+  await page.locator('#prompt', { hasText: 'Play skips to' }).waitFor({ state: 'detached' });
+  await page.evaluate('conclave.setSpeed(10)');
+  await shows(page, '#prompt', 'Play skips to');
+}
+
 test('the playground plays a shop by clicks on its arrows', inChromium, async (t) => {
   const { page, stop } = await serve(t, PLAYGROUND, /http:.*\n/, SHOP);
   await page.evaluate('conclave.setSpeed(10)');
@@ -129,9 +140,7 @@ test('the playground plays a shop by clicks on its arrows', inChromium, async (t
   await shows(page, '.member-lookup output', '[jam, tea]');
   await clickInMenu(page, 'Share');
   await shows(page, '#status', 'Others need your code and the file from Save trace');
-  await click(page, 'Replay');
-  await shows(page, '#play', 'Pause');
-  await shows(page, '#prompt', 'Play skips to');
+  await replay(page);
   await page.locator('.arrow.enabled', { hasText: 'pay' }).press('Enter');
   await shows(page, '.badge[data-in="paid"] text', '1 × order');
   t.equal(await page.locator('.chart .timer').count(), 0);
@@ -157,7 +166,8 @@ test('the playground plays a shop by clicks on its arrows', inChromium, async (t
   await shows(page, '#broken', 'no <b>card');
   // A later playground on this port has another address, and must not repeat this run.
   const [address = ''] = page.url().split('#');
-  await page.evaluate(`history.replaceState(null, '', '/earlier/')`);
+  // The folder stays the same, because the page polls its server by a relative URL.
+  await page.evaluate(`history.replaceState(null, '', 'earlier')`);
   await page.goto(address);
   await shows(page, '[data-actor="order"] .term', 'member');
   t.equal(await page.evaluate('conclave.player.session.actions.length'), 0);
