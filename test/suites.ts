@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 export const COMPILED = join(ROOT, 'dist', 'test');
+export const TSC = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
 
 const MINUTE = 60_000;
 /** How long a test may print nothing: far longer than any needs, also on a busy machine. */

@@ -17,6 +17,7 @@ import { t as file, type Test } from 'tap';
 import ts from 'typescript';
 import { firstOrAll, HAS_REPEATS, HAS_SAMPLE, repeatTest, scaledTest, test } from '../repeats.js';
 import { fingerprint } from '../runtime/storage/file-faults.js';
+import { TSC } from '../suites.js';
 import {
   commitWorkingTree,
   type Installation,
@@ -183,9 +184,8 @@ console.log(Object.keys({ ${used.join(', ')} }).length, code, wrong);
   };
   const config = { compilerOptions, files: ['use.mts'] };
   writeFileSync(join(tarball, 'tsconfig.json'), JSON.stringify(config));
-  const tsc = join(ROOT, 'node_modules/typescript-7/bin/tsc');
   const flags = ['--listFiles', '--pretty', 'false'];
-  const { stdout } = spawnSync(process.execPath, [tsc, ...flags], { cwd: tarball });
+  const { stdout } = spawnSync(process.execPath, [TSC, ...flags], { cwd: tarball });
   const printed = `${stdout}`.split('\n');
   const ours = printed.filter((it) => /node_modules\/conclave\/.*\.d\.ts$/.test(it));
   t.ok(ours.length > subpaths.length, 'the declarations have been found');

@@ -2,13 +2,13 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import type * as Conclave from '../../src/entry/lazy.js';
+import { ROOT, TSC } from '../suites.js';
 
 /** A clone may have no tags, so the tests name the release's last commit. */
 export const PREVIOUS = { version: '0.9.0', commit: '7f2f91f6', clusterVersion: 6 };
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 /** It is inside the project, so that the release finds our `node_modules`. */
 const FOLDER = join(ROOT, 'dist', 'releases', PREVIOUS.commit);
 const SOURCES = ['machines', 'actors', 'src', 'build', 'tsconfig.json', 'package.json'];
@@ -63,9 +63,8 @@ function build(cwd: string): void {
     run('npm', 'install', '--prefix', 'packages', ...INSTALL_FLAGS, ...missing);
     renameSync(join(cwd, 'packages/node_modules'), join(cwd, 'node_modules'));
   }
-  const tsc = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
   const omitted = ['--composite', '--declaration', '--sourceMap', '--inlineSources'];
-  run(process.execPath, tsc, '--noCheck', ...omitted.flatMap((flag) => [flag, 'false']));
+  run(process.execPath, TSC, '--noCheck', ...omitted.flatMap((flag) => [flag, 'false']));
   for (const script of BUILD_SCRIPTS) run(process.execPath, `build/${script}`);
 }
 

@@ -8,6 +8,7 @@ import { t as file } from 'tap';
 import { skeletonFor } from '../../../src/tools/cli/lab/skeleton.js';
 import { ROOT } from '../../docs/documents.js';
 import { HAS_REPEATS, repeatTest, scaledTest, test } from '../../repeats.js';
+import { TSC } from '../../suites.js';
 import { EXAMPLE, edited, guidedRaft, unusualRaft } from '../labs/own/rafts.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
@@ -34,8 +35,7 @@ test("the skeleton, the guide's result and the example have no type errors", slo
   const files = { 'a.ts': skeletonFor('a.ts'), 'b.ts': guidedRaft('b.ts'), 'c.ts': EXAMPLE };
   const compilerOptions = { strict: true, noEmit: true, skipLibCheck: true, module: 'nodenext' };
   const folder = t.testdir({ ...files, 'tsconfig.json': JSON.stringify({ compilerOptions }) });
-  const tsc = join(ROOT, 'node_modules/typescript-7/bin/tsc');
-  const { status, stdout } = spawnSync(process.execPath, [tsc, '-p', folder], { encoding: 'utf8' });
+  const { status, stdout } = spawnSync(process.execPath, [TSC, '-p', folder], { encoding: 'utf8' });
   t.same([status, stdout], [0, '']);
 });
 

@@ -29,9 +29,9 @@ export function seedsUpTo(count: number): number[] {
   return Array.from({ length: count }, (_, at) => at + 1);
 }
 
-/** The order of a search: the seed that succeeds today, and then the others up to `max`. */
-export function recordedFirst(recorded: number, max: number): number[] {
-  return [...new Set([recorded, ...seedsUpTo(max)])];
+/** The order of a search: the seeds that succeed today, and then the others up to `max`. */
+export function recordedFirst(recorded: number | readonly number[], max: number): number[] {
+  return [...new Set([recorded, seedsUpTo(max)].flat())];
 }
 
 /** Runs the seeds in order, until one has a violation. */
@@ -69,7 +69,7 @@ export function checkSample(t: Test, batch: SampledBatch): void {
     for (const it of found) unreached.delete(it);
     return found.length > 0;
   };
-  const all = [...new Set([...sample, ...seedsUpTo(Number(SEEDS ?? seeds))])];
+  const all = recordedFirst(sample, Number(SEEDS ?? seeds));
   const selected = all.filter((it) => SEEDS !== undefined || isSelected(it, sample));
   for (const seed of selected) check(seed);
   if (!HAS_SAMPLE) return;

@@ -5,7 +5,7 @@ import { shardOf } from '../../../src/tools/scenarios/shards/client.js';
 import { drawPlan, labPlan } from '../../../src/tools/scenarios/shards/plan.js';
 import { shardsScenarioWith } from '../../../src/tools/scenarios/shards/shards.js';
 import { SimulationSession, simulate } from '../../../src/tools/sim-api/index.js';
-import { seedsUpTo } from './seed-batch.js';
+import { recordedFirst } from './seed-batch.js';
 
 /** Simulations always end, so a busy machine needs no timeout. */
 file.setTimeout(0);
@@ -74,7 +74,7 @@ test("shards: all guarantees hold if balancing competes with faults and an opera
     LoadWindows.prototype.add = add;
   });
   // The balancer is idle in most seeds, so those with the most decisions come first.
-  for (const seed of new Set([5, 7, ...seedsUpTo(40)])) {
+  for (const seed of recordedFirst([5, 7], 40)) {
     if (decisions >= 10) break;
     const { violations } = simulate({ scenario: eager, seed, durationMicros: 30 * SECOND });
     t.same(violations, [], `seed ${seed}`);

@@ -1,9 +1,6 @@
 /** `conclave sim NEW --from OLD`, on the edits that `deploys.system.test.ts` makes on threads. */
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { t as file, type Test } from 'tap';
-import { loadModule } from '../../../src/runtime/loader/load.js';
-import { requireSystem } from '../../../src/services/system/load.js';
 import { runSeed } from '../../../src/tools/cli/run-seed.js';
 import { SeedTotals } from '../../../src/tools/cli/seed-runs.js';
 import { searchOf, summaryOf } from '../../../src/tools/cli/sim-system.js';
@@ -12,6 +9,8 @@ import { firstOrRest, repeatTest, scaledTest, test } from '../../repeats.js';
 import { bookingModule, EDITS, NEW_FIELD } from '../../services/system/booking.js';
 import { conclaveHere } from '../cli/in-process.js';
 import { projectWith } from '../cli/user-project.js';
+import { TASK } from './runs.js';
+import { systemIn } from './system-module.js';
 
 file.setTimeout(300_000);
 
@@ -32,15 +31,12 @@ async function reportOf(t: Test, from: string, to: string) {
 
 /** Runs the same seeds in this thread until one fails, and does not shrink the failure. */
 async function search(t: Test, from: string, to: string) {
-  const load = async (source: string) => {
-    const path = join(projectWith(t, { 'a.mjs': IMPORTS + source }), 'a.mjs');
-    return requireSystem(await loadModule(pathToFileURL(path).href));
-  };
+  const load = (source: string) => systemIn(t, { 'a.mjs': IMPORTS + source });
   const system = await load(to);
   const scenario = deployScenario(system, await load(from));
   const totals = new SeedTotals();
   for (let seed = 1; seed <= 100; seed++) {
-    const { result } = runSeed({ scenario: 'a', seed, nodes: 1, durationMicros: 0 }, scenario);
+    const { result } = runSeed({ ...TASK, seed }, scenario);
     if (result.failure !== undefined) return { passes: false, failure: result.failure };
     totals.add(result);
   }

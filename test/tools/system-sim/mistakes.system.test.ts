@@ -1,23 +1,19 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type { Test } from 'tap';
-import { loadModule } from '../../../src/runtime/loader/load.js';
-import { requireSystem } from '../../../src/services/system/load.js';
 import { runSeed } from '../../../src/tools/cli/run-seed.js';
 import { SEARCH_SEEDS, searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { ROOT } from '../../docs/documents.js';
 import { firstOrRest, HAS_REPEATS, scaledTest, seedCount } from '../../repeats.js';
-import { projectWith } from '../cli/user-project.js';
 import { MISTAKES } from './mistakes.js';
+import { TASK } from './runs.js';
+import { systemIn } from './system-module.js';
 
 /** Returns the story of the first failure as one line, without the diagram. */
 async function search(t: Test, source: string, seeds: number, first = 1) {
-  const url = pathToFileURL(join(projectWith(t, { 'a.ts': source }), 'a.ts')).href;
-  const scenario = searchScenario(requireSystem(await loadModule(url)));
-  const task = { scenario: 'a', nodes: 1, durationMicros: 0, explain: 'shrunk' } as const;
+  const scenario = searchScenario(await systemIn(t, { 'a.ts': source }));
   for (let seed = first; seed < first + seeds; seed++) {
-    const { result, explanation } = runSeed({ ...task, seed }, scenario);
+    const { result, explanation } = runSeed({ ...TASK, seed, explain: 'shrunk' }, scenario);
     if (result.failure === undefined) continue;
     return `seed ${seed}: ${explanation?.story.lines.join(' ').replace(/[ |]+/g, ' ')}`;
   }

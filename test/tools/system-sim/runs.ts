@@ -7,7 +7,7 @@ import { SeedTotals } from '../../../src/tools/cli/seed-runs.js';
 import { searchOf, summaryOf } from '../../../src/tools/cli/sim-system.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 
-const TASK = { scenario: 'a', nodes: 1, durationMicros: 0 };
+export const TASK = { scenario: 'a', nodes: 1, durationMicros: 0 };
 
 export const x: any = xstate;
 export const NONE = { loss: false, duplicate: false, reorder: false, delay: false, crash: false };

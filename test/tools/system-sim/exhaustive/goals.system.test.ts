@@ -1,16 +1,13 @@
 /** Checks how far the default budget reaches, and which mistakes it finds without any seed. */
 import { readFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { t as suite, type Test } from 'tap';
-import { loadModule } from '../../../../src/runtime/loader/load.js';
 import type { SystemDefinition } from '../../../../src/services/system/define.js';
-import { requireSystem } from '../../../../src/services/system/load.js';
 import { explore } from '../../../../src/tools/system-sim/exhaustive/explore.js';
 import { ROOT } from '../../../docs/documents.js';
 import { isSelected, repeatTest, scaledTest, test } from '../../../repeats.js';
-import { projectWith } from '../../cli/user-project.js';
 import { MISTAKES } from '../mistakes.js';
+import { systemIn } from '../system-module.js';
 import { replayed } from './explored.js';
 
 suite.setTimeout(300_000);
@@ -25,17 +22,16 @@ const LEASE = `${FIXTURES}/lease.js`;
 
 type Edit = readonly [from: string | RegExp, to: string];
 
-async function loadSystem(t: Test, file: string, edit?: Edit): Promise<SystemDefinition> {
+function loadSystem(t: Test, file: string, edit?: Edit): Promise<SystemDefinition> {
   const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
   const [, shop] = /```js file=shop.js\n(.*?)```/s.exec(read(file)) ?? [];
   const source = shop ?? read(file);
   const name = shop ? 'shop.js' : `system${extname(file)}`;
-  const project = projectWith(t, {
+  return systemIn(t, {
+    [name]: edit === undefined ? source : source.replace(...edit),
     'package.json': '{ "type": "module" }',
     'linearizable.js': read(`${FIXTURES}/linearizable.js`),
-    [name]: edit === undefined ? source : source.replace(...edit),
   });
-  return requireSystem(await loadModule(pathToFileURL(join(project, name)).href));
 }
 
 /** The numbers of states that Gray and Lamport's specification has, by the number of resources. */
