@@ -1,5 +1,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import * as crypto from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { Resolver } from 'node:dns/promises';
+import { once } from 'node:events';
 import { readFile as readWithCallback } from 'node:fs';
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +18,7 @@ class Query extends AsyncResource {
   run() {}
 }
 
-test('mapreduce: endless background work delays one attempt, and is reported once', async (t) => {
+test('mapreduce: endless background work delays at most two attempts', async (t) => {
   const told: string[] = [];
   let active = ['MessagePort', 'Timeout'];
   const backgroundWork = new BackgroundWork({ active: () => active, warn: (it) => told.push(it) });
@@ -25,12 +28,18 @@ test('mapreduce: endless background work delays one attempt, and is reported onc
   active = [...active, 'Timeout', 'TCPSocketWrap'];
   await backgroundWork.ended(10);
   t.match(told, [/background work \(Timeout, TCPSocketWrap\); any pairs .* are lost/]);
+  await backgroundWork.begin();
+  await backgroundWork.ended(10);
+  t.equal(told.length, 1, 'the next attempt does not wait for the same work');
   active = [...active, 'Timeout'];
   await backgroundWork.ended(10);
-  t.equal(told.length, 1);
+  t.match(told[1], /\(Timeout\)/, 'it waits for further work of the same kind');
+  active = [...active, 'Timeout'];
+  await backgroundWork.ended(10);
+  t.equal(told.length, 2);
   active = [...active, 'FSReqPromise'];
   await backgroundWork.ended(10);
-  t.match(told[1], /\(FSReqPromise\)/, 'other kinds of work are still awaited');
+  t.match(told[2], /\(FSReqPromise\)/, 'other kinds of work are still awaited');
   t.throws(() => backgroundWork.calledLate('emit', 'map'), {
     message: /await the code that calls it/,
   });
@@ -45,6 +54,13 @@ test('mapreduce: endless background work delays one attempt, and is reported onc
 
 test('mapreduce: an attempt waits for each kind of request in the thread pool', async (t) => {
   const path = join(t.testdir({ file: 'text' }), 'file');
+  // This name server replies with a query's own bytes, marked as an empty answer.
+  const names = createSocket('udp4').bind(0, '127.0.0.1');
+  t.teardown(() => names.close());
+  names.on('message', (query, { port }) => names.send(query.fill(0x81, 2, 3), port, '127.0.0.1'));
+  await once(names, 'listening');
+  const resolver = new Resolver();
+  resolver.setServers([`127.0.0.1:${names.address().port}`]);
   const requests: readonly ((path: string) => Promise<unknown>)[] = [
     readFile,
     promisify(readWithCallback),
@@ -58,6 +74,7 @@ test('mapreduce: an attempt waits for each kind of request in the thread pool', 
     () => promisify(zlib.zstdCompress)(ZEROS),
     () => zlib.createGunzip().end(GZIPPED).toArray(),
     () => new Promise((resolve) => loadedStream.write(ZEROS, resolve)),
+    () => resolver.resolve4('shop.example').catch(() => {}),
   ];
   const active = () => process.getActiveResourcesInfo().filter((it) => /Req/.test(it));
   const backgroundWork = new BackgroundWork({ active, warn: (it) => t.fail(it) });
@@ -76,7 +93,19 @@ test('mapreduce: an attempt waits for each kind of request in the thread pool', 
   }
 });
 
-test('mapreduce: an attempt does not wait for crypto or zlib that has ended', async (t) => {
+test('mapreduce: an attempt waits for a request that began while the app loaded', async (t) => {
+  const backgroundWork = new BackgroundWork({ active: () => [], warn: (it) => t.fail(it) });
+  backgroundWork.beforeLoad();
+  let hasKey = false;
+  crypto.pbkdf2('password', 'salt', 100_000, 8, 'sha1', () => {
+    hasKey = true;
+  });
+  await backgroundWork.begin();
+  await backgroundWork.ended(Infinity);
+  t.ok(hasKey);
+});
+
+test('mapreduce: an attempt does not wait for a request that has ended', async (t) => {
   const uses: readonly (() => unknown)[] = [
     () => crypto.pbkdf2Sync('password', 'salt', 1, 8, 'sha1'),
     () => crypto.getRandomValues(new Uint8Array(10_000)),
@@ -85,6 +114,7 @@ test('mapreduce: an attempt does not wait for crypto or zlib that has ended', as
     () => zlib.gunzipSync(GZIPPED),
     () => promisify(zlib.gunzip)(ZEROS).catch(() => {}),
     () => zlib.createGunzip(),
+    () => new Resolver().reverse('no address').catch(() => {}),
     () => new Query('DB_REQUEST').run(),
     () => zlib.createGunzip().end(GZIPPED).destroy(),
     () => zlib.createGunzip().end(GZIPPED).take(1).toArray(),

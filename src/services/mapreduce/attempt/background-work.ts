@@ -7,7 +7,7 @@ import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
 import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js';
 import { ThreadPoolRequests } from './thread-pool-requests.js';
 
-/** Work that never ends, such as an open connection, delays one attempt by at most this long. */
+/** Work that never ends, such as an open connection, delays an attempt by at most this long. */
 const WAIT_MS_MAX = 5_000;
 const POLL_MS = 2;
 const STABLE_SAMPLES = 3;
@@ -15,14 +15,16 @@ const STABLE_SAMPLES = 3;
 export interface BackgroundWorkOptions {
   /** Lists the types of the resources that keep this thread alive. */
   readonly active?: () => readonly string[];
-  /** Called at most once for each kind of background work that does not end in time. */
+  /** Called at most twice for each kind of background work that does not end in time. */
   readonly warn: (message: string) => void;
 }
 
 export class BackgroundWork {
   readonly #active: () => readonly string[];
   readonly #warn: (message: string) => void;
-  /** The kinds of resources that once outlasted the wait. Later attempts do not wait for them. */
+  /** The kinds of resources that have outlasted a wait. */
+  readonly #outlasted = new Set<string>();
+  /** The kinds that did so twice. Each attempt may add one, so later attempts ignore them. */
   readonly #endless = new Set<string>();
   /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
@@ -35,7 +37,7 @@ export class BackgroundWork {
     this.#warn = warn;
   }
 
-  /** Call this before the app loads, because attempts may use a stream that it creates then. */
+  /** Call this before the app loads, because attempts may use the work that it starts then. */
   beforeLoad(): void {
     this.#requests.start();
   }
@@ -79,12 +81,14 @@ export class BackgroundWork {
     while (this.#lateCall === undefined && this.#pending().length > 0) {
       if (performance.now() > endMs) {
         const kinds = [...new Set(this.#pending())];
-        for (const kind of kinds) this.#endless.add(kind);
+        for (const it of kinds) (this.#outlasted.has(it) ? this.#endless : this.#outlasted).add(it);
         this.#warn(
           `the app is still running background work (${kinds.join(', ')}); any pairs that it ` +
             'emits now are lost',
         );
-      } else await sleep(POLL_MS);
+        break;
+      }
+      await sleep(POLL_MS);
     }
     this.#requests.stop();
     if (this.#lateCall !== undefined) throw this.#lateCall;

@@ -1,6 +1,7 @@
 /**
- * Tracks the requests in Node's thread pool that `process.getActiveResourcesInfo` omits, although
- * they keep a program running: those of `crypto`, `zlib`, `readFile` and `writeFile`.
+ * Tracks the requests that `process.getActiveResourcesInfo` omits, although they keep a program
+ * running: those of `crypto`, `zlib`, `readFile` and `writeFile` in the thread pool, and DNS
+ * queries.
  */
 import { AsyncResource, createHook } from 'node:async_hooks';
 
@@ -11,22 +12,29 @@ export class ThreadPoolRequests {
     init: (id, type, _trigger, resource) => {
       // The app's own resources may have a method of the same name.
       if (resource instanceof AsyncResource) return;
+      if (type === 'QUERYWRAP') this.#pending.set(id, type);
       // A zlib stream submits each chunk with `write`. The other requests are jobs with `run`.
       const method = type === 'ZLIB' ? 'write' : 'run';
       observeSubmissions(resource, method, () => void this.#pending.set(id, type));
     },
     // Not `after`, because a callback of `zlib` submits its next chunk under the same id.
     before: (id) => void this.#pending.delete(id),
+    // An invalid DNS query ends without a callback.
+    destroy: (id) => void this.#pending.delete(id),
     trackPromises: false,
   });
+  #isTracking = false;
 
-  /** Forgets the pending requests, and also tracks the resources that are created from now on. */
+  /** Forgets the requests from before the last `stop`, whose ends it may have missed. */
   start(): void {
+    if (this.#isTracking) return;
+    this.#isTracking = true;
     this.#pending.clear();
     this.#hook.enable();
   }
 
   stop(): void {
+    this.#isTracking = false;
     this.#hook.disable();
   }
 
