@@ -9,6 +9,11 @@ import { ThreadPoolRequests } from './thread-pool-requests.js';
 
 /** Work that never ends, such as an open connection, delays an attempt by at most this long. */
 const WAIT_MS_MAX = 5_000;
+/**
+ * Attempts ignore a kind of resource after this many timeouts. An app that opens a connection in
+ * each attempt would otherwise delay all of them.
+ */
+const TIMEOUTS_MAX = 2;
 const POLL_MS = 2;
 const STABLE_SAMPLES = 3;
 
@@ -22,10 +27,8 @@ export interface BackgroundWorkOptions {
 export class BackgroundWork {
   readonly #active: () => readonly string[];
   readonly #warn: (message: string) => void;
-  /** The kinds of resources that have outlasted a wait. */
-  readonly #outlasted = new Set<string>();
-  /** The kinds that did so twice. Each attempt may add one, so later attempts ignore them. */
-  readonly #endless = new Set<string>();
+  /** How many waits have timed out for each kind of resource. */
+  readonly #timeouts = new Map<string, number>();
   /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
   #lateCall: Error | undefined;
@@ -81,7 +84,7 @@ export class BackgroundWork {
     while (this.#lateCall === undefined && this.#pending().length > 0) {
       if (performance.now() > endMs) {
         const kinds = [...new Set(this.#pending())];
-        for (const it of kinds) (this.#outlasted.has(it) ? this.#endless : this.#outlasted).add(it);
+        for (const kind of kinds) this.#timeouts.set(kind, (this.#timeouts.get(kind) ?? 0) + 1);
         this.#warn(
           `the app is still running background work (${kinds.join(', ')}); any pairs that it ` +
             'emits now are lost',
@@ -97,7 +100,7 @@ export class BackgroundWork {
   /** Lists the resources that were created during the attempt and are still active. */
   #pending(): readonly string[] {
     const kinds = [...without(this.#active(), this.#before), ...this.#requests.pending()];
-    return kinds.filter((kind) => !this.#endless.has(kind));
+    return kinds.filter((kind) => (this.#timeouts.get(kind) ?? 0) < TIMEOUTS_MAX);
   }
 }
 
