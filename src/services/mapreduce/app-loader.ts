@@ -1,27 +1,21 @@
 /**
  * Finds and loads apps: built-in apps by name, and user modules by path. `findApp` validates an app
- * without running user code. A job calls `loadApp` for a user module only in an isolated thread
+ * without running user code. A job loads a user module only in an isolated thread
  * (attempt/attempt-worker.ts) or process (app-inspector.ts).
  */
 import { existsSync, statSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import type { AppOptions, AppReference } from '../../../machines/mapreduce/job-spec.js';
-import { loadModule } from '../../runtime/loader/load.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
-import {
-  localPath,
-  MODULE_FILE,
-  moduleUrl,
-  type UserModule,
-} from '../../runtime/support/user-module.js';
+import { localPath, MODULE_FILE, moduleUrl } from '../../runtime/support/user-module.js';
 import { type App, BUILTIN_APPS } from './app.js';
-import { appOf, hasAppExports } from './app-exports.js';
 import { makeGrep } from './apps/grep.js';
 import * as indexer from './apps/indexer.js';
 import * as sort from './apps/sort.js';
 import * as wc from './apps/wc.js';
 import { AppError } from './attempt-errors.js';
+import { loadModuleApp } from './module-app.js';
 
 /**
  * Resolves `app`, which is a built-in name or the path or URL of a module. Throws `USAGE` if it is
@@ -69,15 +63,7 @@ function requirePattern(options: AppOptions): string {
 /** Loads the app in this thread. Throws AppError when a module fails to load or lacks exports. */
 export async function loadApp(reference: AppReference, options: AppOptions): Promise<App> {
   if (reference.type === 'builtin') return builtinApp(reference.name, options);
-  const path = fileURLToPath(reference.url);
-  let module: UserModule;
-  try {
-    module = await loadModule(reference.url);
-    if (!hasAppExports(module)) module = await module.made();
-  } catch (cause) {
-    throw new AppError(`${path} failed to load: ${messageOf(cause)}`, { cause });
-  }
-  return appOf(path, module);
+  return await loadModuleApp(reference.url);
 }
 
 function builtinApp(name: string, options: AppOptions): App {

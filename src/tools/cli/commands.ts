@@ -81,7 +81,9 @@ async function runMapReduceMode(invocation: MapReduceInvocation): Promise<ExitCo
     const help = "'conclave mapreduce --help' shows every option";
     throw new ConclaveError('USAGE', `${wrong} [options]\n${help}`);
   }
-  const { isFilter, runFilter } = await import('./mapreduce-filter.js');
-  if (isFilter(operands)) return runFilter(invocation);
+  // These words cannot clash with an app, which is built in or has a file suffix such as `.js`.
+  if (operands[0] === 'map' || operands[0] === 'reduce') {
+    return (await import('./mapreduce-filter.js')).runFilter(invocation);
+  }
   return (await import('./mapreduce-job.js')).runMapReduce(invocation);
 }

@@ -13,17 +13,8 @@ import { linesOf } from '../../services/mapreduce/external/pair-lines.js';
 import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
 
-const FILTERS = ['map', 'reduce'];
 /** The options that a filter accepts. The surrounding engine controls everything else. */
 const OPTIONS = ['pattern', 'encoding', 'combine', 'format', 'memoryBytes'];
-
-/**
- * True if the first operand is `map` or `reduce`. These words cannot clash with an app's name,
- * because an app is either built in or has a file suffix such as `.js`.
- */
-export function isFilter([first = '']: readonly string[]): boolean {
-  return FILTERS.includes(first);
-}
 
 export async function runFilter(invocation: MapReduceInvocation): Promise<ExitCode> {
   const { operands, values, given, output, signal } = invocation;

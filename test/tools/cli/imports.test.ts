@@ -43,6 +43,12 @@ test('imports: kv and mapreduce load no server, and serve does', async (t) => {
   t.not(matching(loadedBy('serve-run'), SERVER).length, 0);
 });
 
+test("imports: the check of a user's MapReduce app loads no built-in app", async (t) => {
+  const loaded = loadedBy('../../services/mapreduce/app-inspector');
+  t.same(matching(loaded, /\/mapreduce\/apps\//), []);
+  t.equal(matching(loaded, /\/mapreduce\/app-exports\./).length, 1);
+});
+
 test('imports: the bundle of kv has no server, backup or other command', async (t) => {
   const { sources } = JSON.parse(read('bundles/kv.cjs.map'));
   t.same(matching(sources, /\/(store\/store\.|bootstrap\/|take-backup|cli-progress)/), []);
