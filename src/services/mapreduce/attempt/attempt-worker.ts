@@ -21,7 +21,8 @@ import { loadApp } from '../app-loader.js';
 import { failureOf } from '../attempt-errors.js';
 import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { ProgressWriter } from './attempt-progress.js';
-import { BackgroundWork } from './background-work.js';
+import { BackgroundWork, type LateCallHandler } from './background-work.js';
+import { lateCallError, reportLateCall } from './late-calls.js';
 import { type AttemptContext, runMapAttempt } from './map-attempt.js';
 import { runReduceAttempt } from './reduce-attempt.js';
 
@@ -77,7 +78,14 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
   const app = await loadOnce(job);
   const scratch = scratchPath(job.directory, id);
   const path = resultPath(job.directory, id);
-  const context: AttemptContext = { app, job, progress, backgroundWork, scratch, path };
+  let hasSucceeded = false;
+  const lateCalls: LateCallHandler = {
+    calledLate: (callee, caller) => {
+      if (hasSucceeded) reportLateCall(job.directory, lateCallError(callee, caller));
+      return backgroundWork.calledLate(callee, caller);
+    },
+  };
+  const context: AttemptContext = { app, job, progress, backgroundWork: lateCalls, scratch, path };
   if (job.app.type === 'module') {
     progress.keepPositionIn(positionPath(job.directory, id));
     await backgroundWork.begin();
@@ -88,6 +96,7 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
         ? await runMapAttempt(attempt, context)
         : await runReduceAttempt(attempt, context);
     if (job.app.type === 'module') await backgroundWork.ended(job.taskTimeoutMicros / 1000);
+    hasSucceeded = true;
     const counters: Counters = {
       bytesIn: progress.bytes,
       recordsIn: progress.records - (result.skipped?.count ?? 0),

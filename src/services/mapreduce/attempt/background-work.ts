@@ -1,11 +1,13 @@
 /**
  * Tracks asynchronous work that user code starts but does not await. Pairs that such work emits
  * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
- * end, and fails if the work throws or emits late.
+ * end, and fails if the work throws or emits late. `late-calls.ts` handles the calls that come after
+ * this wait.
  */
 import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
 import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js';
-import { ThreadPoolRequests } from './thread-pool-requests.js';
+import { lateCallError } from './late-calls.js';
+import { UnlistedRequests } from './unlisted-requests.js';
 
 /** Work that never ends, such as an open connection, delays an attempt by at most this long. */
 const WAIT_MS_MAX = 5_000;
@@ -24,6 +26,9 @@ export interface BackgroundWorkOptions {
   readonly warn: (message: string) => void;
 }
 
+/** The part of `BackgroundWork` that the callbacks of an app use. */
+export type LateCallHandler = Pick<BackgroundWork, 'calledLate'>;
+
 export class BackgroundWork {
   readonly #active: () => readonly string[];
   readonly #warn: (message: string) => void;
@@ -32,7 +37,7 @@ export class BackgroundWork {
   /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
   #lateCall: Error | undefined;
-  readonly #requests = new ThreadPoolRequests();
+  readonly #requests = new UnlistedRequests();
 
   constructor({ active, warn }: BackgroundWorkOptions) {
     // Bun does not have this function.
@@ -67,9 +72,7 @@ export class BackgroundWork {
    * even if the app catches the error.
    */
   calledLate(callee: 'emit' | 'count', caller: TaskKind): never {
-    this.#lateCall ??= new Error(
-      `${callee} was called after ${caller} had ended; await the code that calls it`,
-    );
+    this.#lateCall ??= lateCallError(callee, caller);
     throw this.#lateCall;
   }
 
@@ -86,8 +89,8 @@ export class BackgroundWork {
         const kinds = [...new Set(this.#pending())];
         for (const kind of kinds) this.#timeouts.set(kind, (this.#timeouts.get(kind) ?? 0) + 1);
         this.#warn(
-          `the app is still running background work (${kinds.join(', ')}); any pairs that it ` +
-            'emits now are lost',
+          `the app is still running background work (${kinds.join(', ')}); if that work calls ` +
+            'emit, await it, or its pairs fail the job or arrive after its end',
         );
         break;
       }

@@ -40,7 +40,7 @@ import { ByteBlock, EMPTY_BLOCK } from '../sort/byte-block.js';
 import { MapOutput } from '../sort/map-output.js';
 import { COUNT_MAX } from '../sort/record-stream.js';
 import type { ProgressWriter } from './attempt-progress.js';
-import type { BackgroundWork } from './background-work.js';
+import type { LateCallHandler } from './background-work.js';
 import { NamedCounters, requireValidCount } from './named-counters.js';
 import { RecordSkipper } from './record-skipper.js';
 
@@ -54,7 +54,7 @@ export interface AttemptContext {
   readonly app: App;
   readonly job: JobSpec;
   readonly progress: ProgressWriter;
-  readonly backgroundWork: BackgroundWork;
+  readonly backgroundWork: LateCallHandler;
   /** The directory for temporary files. The caller removes it. */
   readonly scratch: string;
   /** The path of the result file. */

@@ -7,7 +7,7 @@ import type { Counting } from '../app.js';
 import { BadOutputError, TooManyCountersError } from '../attempt-errors.js';
 import { CountingArgument } from '../counting-argument.js';
 import { describeType, quoted } from '../output-line.js';
-import type { BackgroundWork } from './background-work.js';
+import type { LateCallHandler } from './background-work.js';
 
 /** Hadoop has the same limit. */
 const NAME_UNITS_MAX = 64;
@@ -53,7 +53,7 @@ export class NamedCounters {
 }
 
 /** Returns the argument for all calls of `reduce` in one attempt. `close` returns the totals. */
-export function openReduceCounters(backgroundWork: BackgroundWork): {
+export function openReduceCounters(backgroundWork: LateCallHandler): {
   readonly counting: Counting;
   readonly close: () => NamedCounts;
 } {

@@ -60,6 +60,10 @@ export interface FilterOptions {
   readonly warn: (message: string) => void;
 }
 
+interface FilterContext extends AttemptContext {
+  readonly backgroundWork: BackgroundWork;
+}
+
 /** Maps standard input. Rejects with `USAGE`, `APP` or `INPUT`. */
 export async function filterMap(options: FilterOptions): Promise<void> {
   // Intermediate lines escape line feeds, so the restrictions of the text output format do not
@@ -149,7 +153,7 @@ function foreignLineHandler(job: JobSpec, { warn }: FilterOptions): (line: strin
   };
 }
 
-async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'scratch' | 'path'>> {
+async function prepare(options: FilterOptions): Promise<Omit<FilterContext, 'scratch' | 'path'>> {
   const { pattern, warn } = options;
   const encoding = await loadEncoding(options.encoding);
   const buffer = makeProgressBuffer();
@@ -202,7 +206,7 @@ async function callApp<T>({ name }: App, call: () => T | Promise<T>): Promise<T>
 
 async function mapAndWrite(
   attempt: MapAttempt,
-  context: AttemptContext,
+  context: FilterContext,
   file: string,
   { write, warn }: FilterOptions,
 ): Promise<void> {

@@ -14,6 +14,7 @@ import { onAbort } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { checkOptions } from '../../../runtime/support/misspelt.js';
 import { performance, sleep } from '../../../runtime/support/timers.js';
+import { throwIfCalledLate } from '../attempt/late-calls.js';
 import { copyEnvironment, type JobEnvironment } from '../job-environment.js';
 import {
   JOB_OPTIONS,
@@ -140,6 +141,7 @@ async function pollUntilEnded(
     const status = await requestStatus(actors, { type: client.files ? 'committed' : 'none' });
     if (client.isStopped) break;
     if (status !== undefined) onStatus(status);
+    if (!client.files) throwIfCalledLate(output.directory);
     if (status?.report) return status;
     if (status?.phase === 'commit' && !client.files) client.files = output.commit(status.results);
     else await sleep(pollMillis(performance.now() - startedAt));

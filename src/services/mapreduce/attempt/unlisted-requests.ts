@@ -5,7 +5,7 @@
  */
 import { AsyncResource, createHook } from 'node:async_hooks';
 
-export class ThreadPoolRequests {
+export class UnlistedRequests {
   /** Maps the async id of each pending request to its type. */
   readonly #pending = new Map<number, string>();
   readonly #hook = createHook({

@@ -1,0 +1,42 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'tap';
+import { mapReduce } from '../../../src/services/mapreduce/job/job.js';
+
+/**
+ * The interval stands for a connection that the module opens when it loads. It answers once the
+ * first `reduce` has begun, so the attempt of `map` has succeeded by then.
+ */
+const appThat = (late: string): string => `
+  import { existsSync, writeFileSync } from 'node:fs';
+  import { setTimeout } from 'node:timers/promises';
+  const [reducing, answered] = ['reducing', 'answered'].map((it) => new URL(it, import.meta.url));
+  let onAnswer;
+  setInterval(() => {
+    if (onAnswer === undefined || !existsSync(reducing)) return;
+    try { onAnswer(); } finally { onAnswer = undefined; writeFileSync(answered, ''); }
+  }, 1);
+  export function map(file, text, emit, { count }) {
+    emit('early', 1);
+    onAnswer = () => { ${late} };
+  }
+  export async function reduce(key, values) {
+    writeFileSync(reducing, '');
+    while (!existsSync(answered)) await setTimeout(1);
+    return values.length;
+  }`;
+
+for (const [late, callee] of [
+  ["emit('late', 1)", 'emit'],
+  ["try { emit('late', 1); } catch {}", 'emit'],
+  ["count('late')", 'count'],
+] as const) {
+  test(`mapreduce: ${late} after its attempt has succeeded fails the job`, async (t) => {
+    const folder = t.testdir({ 'app.mjs': appThat(late), input: 'text' });
+    const out = join(folder, 'out');
+    const job = mapReduce({ app: join(folder, 'app.mjs'), inputs: [join(folder, 'input')], out });
+    const message = new RegExp(`^${callee} was called after map had ended; .*app\\.mjs:12\\)`);
+    await t.rejects(job, { code: 'JOB_FAILED', message });
+    t.notOk(existsSync(join(out, 'mr-out-0')));
+  });
+}
