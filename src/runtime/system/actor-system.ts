@@ -464,7 +464,7 @@ export class ActorSystem {
     const message =
       `close() stops these busy actors after ${waits * timeoutMs} ms: ${listOf(busy)}. ` +
       'That aborts their promises, and loses their pending messages, except those between ' +
-      'persistent actors. To wait longer, pass drainMs';
+      'persistent actors that are not lossy. To wait longer, pass drainMs';
     this.warn(DRAIN_TIMEOUT_EVENT, message, { actors: busy });
   }
 
