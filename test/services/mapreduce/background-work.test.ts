@@ -27,7 +27,9 @@ test('mapreduce: endless background work delays at most two attempts', async (t)
   t.same(told, [], 'work that existed before is not awaited');
   active = [...active, 'Timeout', 'TCPSocketWrap'];
   await backgroundWork.ended(10);
-  t.match(told, [/background work \(Timeout, TCPSocketWrap\); if that work calls emit, await it/]);
+  t.match(told, [
+    /background work \(Timeout, TCPSocketWrap\); if that work calls emit, await the work/,
+  ]);
   await backgroundWork.begin();
   await backgroundWork.ended(10);
   t.equal(told.length, 1, 'the next attempt does not wait for the same work');

@@ -4,8 +4,8 @@ import { test } from 'tap';
 import { mapReduce } from '../../../src/services/mapreduce/job/job.js';
 
 /**
- * The interval stands for a connection that the module opens when it loads. It answers once the
- * first `reduce` has begun, so the attempt of `map` has succeeded by then.
+ * The interval stands for a connection that the module opens when it loads. It runs the callback
+ * after the first `reduce` has begun, so the attempt of `map` has succeeded by then.
  */
 const appThat = (late: string): string => `
   import { existsSync, writeFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ const appThat = (late: string): string => `
     if (onAnswer === undefined || !existsSync(reducing)) return;
     try { onAnswer(); } finally { onAnswer = undefined; writeFileSync(answered, ''); }
   }, 1);
-  export function map(file, text, emit, { count }) {
+  export function map(file, text, emit) {
     emit('early', 1);
     onAnswer = () => { ${late} };
   }
@@ -26,16 +26,13 @@ const appThat = (late: string): string => `
     return values.length;
   }`;
 
-for (const [late, callee] of [
-  ["emit('late', 1)", 'emit'],
-  ["try { emit('late', 1); } catch {}", 'emit'],
-  ["count('late')", 'count'],
-] as const) {
+for (const late of ["emit('late', 1)", "try { emit('late', 1); } catch {}"]) {
   test(`mapreduce: ${late} after its attempt has succeeded fails the job`, async (t) => {
     const folder = t.testdir({ 'app.mjs': appThat(late), input: 'text' });
     const out = join(folder, 'out');
-    const job = mapReduce({ app: join(folder, 'app.mjs'), inputs: [join(folder, 'input')], out });
-    const message = new RegExp(`^${callee} was called after map had ended; .*app\\.mjs:12\\)`);
+    const inputs = [join(folder, 'input')];
+    const job = mapReduce({ app: join(folder, 'app.mjs'), inputs, out, workers: 1 });
+    const message = /^emit was called after map had ended; .*app\.mjs:12\)/;
     await t.rejects(job, { code: 'JOB_FAILED', message });
     t.notOk(existsSync(join(out, 'mr-out-0')));
   });

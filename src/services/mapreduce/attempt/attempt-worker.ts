@@ -81,7 +81,10 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
   let hasSucceeded = false;
   const lateCalls: LateCallHandler = {
     calledLate: (callee, caller) => {
-      if (hasSucceeded) reportLateCall(job.directory, lateCallError(callee, caller));
+      // A late `count` does not change the output.
+      if (hasSucceeded && callee === 'emit') {
+        reportLateCall(job.directory, lateCallError(callee, caller));
+      }
       return backgroundWork.calledLate(callee, caller);
     },
   };

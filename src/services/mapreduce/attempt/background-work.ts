@@ -1,8 +1,8 @@
 /**
  * Tracks asynchronous work that user code starts but does not await. Pairs that such work emits
  * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
- * end, and fails if the work throws or emits late. `late-calls.ts` handles the calls that come after
- * this wait.
+ * end, and fails if the work throws or emits late. `late-calls.ts` handles the calls that come
+ * after this wait.
  */
 import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
 import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js';
@@ -90,7 +90,7 @@ export class BackgroundWork {
         for (const kind of kinds) this.#timeouts.set(kind, (this.#timeouts.get(kind) ?? 0) + 1);
         this.#warn(
           `the app is still running background work (${kinds.join(', ')}); if that work calls ` +
-            'emit, await it, or its pairs fail the job or arrive after its end',
+            'emit, await the work, because a late pair fails the job or is lost',
         );
         break;
       }

@@ -1,8 +1,8 @@
 /**
- * Fails a job whose app calls `emit` or `count` for an attempt that has already succeeded. The
- * coordinator may have accepted that attempt's incomplete result, so no retry can repair the job.
- * The worker may never run another attempt, so the app's thread reports the call directly to the
- * job's client, in a file of the job's directory.
+ * Fails a job whose app calls `emit` for an attempt that has already succeeded. The coordinator may
+ * have accepted that attempt's incomplete result, so no retry can repair the job. The worker might
+ * not run another attempt, so the app's thread reports the call directly to the job's client, in a
+ * file of the job's directory.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,9 @@ export function reportLateCall(directory: string, { message, stack }: Error): vo
 /** Throws `JOB_FAILED` with the first report, if there is one. */
 export function throwIfCalledLate(directory: string): void {
   const path = join(directory, FILE);
-  // The file is empty between its creation and the first write.
-  const [message] = existsSync(path) ? readFileSync(path, 'utf8').split('\n', 1) : [];
-  if (message) throw new ConclaveError('JOB_FAILED', `${message}; no output was written`);
+  if (!existsSync(path)) return;
+  // The file is empty until its first write, and stays empty if the disk is full.
+  const [first] = readFileSync(path, 'utf8').split('\n', 1);
+  const message = first || lateCallError('emit', 'map').message;
+  throw new ConclaveError('JOB_FAILED', `${message}; no output was written`);
 }

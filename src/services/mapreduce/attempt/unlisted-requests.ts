@@ -25,7 +25,10 @@ export class UnlistedRequests {
   });
   #isTracking = false;
 
-  /** Forgets the requests from before the last `stop`, whose ends it may have missed. */
+  /**
+   * Starts tracking, unless it is already on. Requests from before the last `stop` are forgotten,
+   * because they may have ended since.
+   */
   start(): void {
     if (this.#isTracking) return;
     this.#isTracking = true;

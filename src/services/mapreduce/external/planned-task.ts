@@ -14,6 +14,7 @@ import {
 import { packageVersion } from '../../../runtime/platform/package-version.js';
 import { removeTree } from '../../../runtime/storage/files/held-files.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import { throwIfCalledLate } from '../attempt/late-calls.js';
 import type { MapReduceReport } from '../options.js';
 import type { PlannedJob, TaskResult } from './planned-job.js';
 import { awaitResult, commit } from './planned-output.js';
@@ -78,6 +79,7 @@ async function makeResult(
     directory = job.makeAttempt(kind, index);
     const spec = { ...job.plan.spec, directory };
     const { winner, ...history } = await runStandaloneTask(spec, input, options);
+    throwIfCalledLate(directory);
     const result: TaskResult = {
       attempt: winner.id,
       file: basename(winner.files[0]?.path ?? ''),
