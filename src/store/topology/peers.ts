@@ -264,9 +264,9 @@ export class Peers {
       if (address === undefined) gateway.hold(name);
       else gateway.add(name, address);
       this.#disconnected(name);
-      if (address !== undefined) continue;
       if (known === undefined)
         this.#log.report({ server: name, isConnected: false, reason: NO_ADDRESS });
+      // A request that is sent before the server connects is lost, and would wait for its timeout.
       for (const node of nodesOn(this.#layout, name))
         this.#store.replicas.setReachable(node, false);
     }
