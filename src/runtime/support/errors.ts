@@ -82,6 +82,11 @@ export class ConclaveError extends Error {
   }
 }
 
+/** For an error in a report. `JSON.stringify` omits the `message` of an ordinary error. */
+export function withEnumerableMessage(error: ConclaveError): ConclaveError {
+  return Object.defineProperty(error, 'message', { enumerable: true });
+}
+
 export function usage(message: string): ConclaveError {
   return new ConclaveError('USAGE', message);
 }

@@ -2,7 +2,7 @@
 import { join, resolve } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
 import { ACTORS } from '../../runtime/storage/directory/actor-path.js';
-import { type ConclaveError, usage } from '../../runtime/support/errors.js';
+import { type ConclaveError, usage, withEnumerableMessage } from '../../runtime/support/errors.js';
 import { checkOptions } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { DeployReport } from '../durable/api/queries.js';
@@ -84,5 +84,6 @@ export async function check(options: CheckDeployOptions): Promise<SystemDeployRe
 
 function errorOf(machine: string, name: Address, misfit: Misfit): ConclaveError {
   const id = memberOf(name)?.key ?? name;
-  return Object.assign(incompatibleError(`cannot load '${name}'`, misfit), { machine, id });
+  const error = incompatibleError(`cannot load '${name}'`, misfit);
+  return Object.assign(withEnumerableMessage(error), { machine, id });
 }

@@ -211,6 +211,7 @@ test('a dry run changes nothing, and queries are right before the sweep', async 
   const renamed = await old.checkDeploy({ machines: { cart: cart({}) } });
   const missing = { message: /no machine 'm'/ };
   t.match(renamed, { total: 2, broken: 2, examples: [missing, missing] });
+  t.match(JSON.parse(JSON.stringify(renamed)).examples, [missing, missing]);
   t.same((await old.count('m')).states, { open: 2, expired: 0 });
   await old.close();
   const durable = await startDurable({ ...store, ...next });

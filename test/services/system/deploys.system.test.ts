@@ -209,7 +209,12 @@ test("checkDeploy: it predicts the guide's deploy, and changes nothing", async (
     id: /^\d+$/,
     message: /'open' was removed/,
   };
-  t.match(await check('renamed.js'), { broken: 12, examples: { length: 10, 0: refusal } });
+  const refused = await check('renamed.js');
+  t.match(refused, { broken: 12, examples: { length: 10, 0: refusal } });
+  t.match(JSON.parse(JSON.stringify(refused)).examples[0], refusal);
+  writeFileSync(join(cwd, 'shop.js'), renamed);
+  const reasons = execFileSync(process.execPath, ['check.js'], { cwd, encoding: 'utf8' });
+  t.match(reasons, /12 do not fit\ncannot load .*'open' was removed/);
   t.match(await check('added.js'), { upgraded: 12, broken: 0, warnings: [] });
   t.match(await check('volatile.js'), { broken: 1, examples: [{ machine: 'stock', id: 'stock' }] });
   t.same(contents(), before);
