@@ -93,7 +93,12 @@ function storeOptionsOf(options: SystemOptions): OpenStoreOptions {
     if (event.type !== 'log' || (event.level !== 'warn' && event.level !== 'error')) return;
     // An exception in the listener must not interrupt a change of this server's role.
     if (options.onEvent) queueMicrotask(() => options.onEvent?.(event));
-    else if (!options.telemetry) console.error(`conclave: ${event.actor}: ${event.message}`);
+    else if (!options.telemetry) printWarning(event.actor, event.message);
   };
   return { ...given, onEvent };
+}
+
+/** The source `server` is this server. It is left out, because `server NAME` is another one. */
+function printWarning(source: string, message: string): void {
+  console.error(`conclave: ${source === 'server' ? '' : `${source}: `}${message}`);
 }

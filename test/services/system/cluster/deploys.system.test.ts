@@ -5,6 +5,7 @@ import { t as file } from 'tap';
 import type { RaftStatus as Status } from '../../../../machines/raft/effects.js';
 import { checkDeploy, startSystem } from '../../../../src/services/system/index.js';
 import { repeatTest, test } from '../../../repeats.js';
+import { freePorts } from '../../../store/bootstrap/fleet.js';
 import { until } from '../../../until.js';
 import { clusterOf, type Server } from './processes.js';
 
@@ -188,6 +189,22 @@ repeatTest('two directories with data are refused, and stay usable', async (t) =
   const [, b] = await cluster.startAll('v1');
   const members = await b?.run(({ system, FOREVER }) => system.families.order.list(FOREVER));
   t.match(members, [{ key: 'first' }, { key: 'third' }]);
+});
+
+test("a server prints its own warnings without the label of another server's", async (t) => {
+  const { folder } = await clusterOf(t, MODULES);
+  await createOrder(folder, 'a', 'old');
+  const printed = t.capture(console, 'error', () => {});
+  const ports = await freePorts(2);
+  const addresses = ports.map((port) => `127.0.0.1:${port}`);
+  const start = (peerPort: number, index: number) => {
+    const dataDir = join(folder, 'ab'.charAt(index));
+    return startSystem({ module: join(folder, 'v1.mjs'), dataDir, join: addresses, peerPort });
+  };
+  const systems = await Promise.all(ports.map(start));
+  await Promise.all(systems.map((it) => it.close()));
+  const lines = printed.args().filter(([line]) => String(line).includes('copying'));
+  t.same(lines, [[`conclave: copying the initial data from ${addresses[0]}`]]);
 });
 
 test('a refused import counts the members of all partitions', async (t) => {
