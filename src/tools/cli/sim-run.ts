@@ -312,8 +312,13 @@ class SimRun {
     const id = invariantIdOf(invariant);
     const line = `SEED=${seed} SCENARIO=${scenario} STEP=${step} INVARIANT=${invariant}`;
     // A story has its own replay command. Programs read the whole line from a pipe or a file.
-    const hasStory = this.#shrunk !== undefined && seed === this.#failures[0]?.seed;
+    const isFirst = seed === this.#failures[0]?.seed;
+    const hasStory = this.#shrunk !== undefined && isFirst;
     const command = hasStory && this.#output.isTerminal ? '' : ` ${replay}`;
+    if (isFirst && this.#tellsStory && !this.#output.isTerminal) {
+      const run = this.#values.shrink ? 'its run before shrinking' : 'its run';
+      this.#output.print(`For scripts, each failed seed and the command for ${run}:`);
+    }
     this.#output.print(this.#output.colours.red(line) + this.#output.pasteable(command));
     this.#output.note(
       `  ${this.#search && this.#values.shrink ? 'before shrinking: ' : ''}${detail}`,

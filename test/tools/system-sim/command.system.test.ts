@@ -28,6 +28,7 @@ test("sim: it tells the guide's story by default, and the printed command replay
   const found = await conclave(['sim', 'commit.mjs'], { cwd });
   t.match(found, { code: 1, stdout: story });
   t.match(found.stdout, /^Seed 4 fails.*^Violation.*^SEED=4 SCENARIO=commit.mjs STEP=/ms);
+  t.match(found.stdout, /^For scripts, .* before shrinking:\nSEED=4 .* --seed 4$/m);
   const replay = `${/^Replay: conclave (.*)/m.exec(found.stdout)?.[1]}`.split(' ');
   t.match(await conclave(replay, { cwd }), { code: 1, stdout: story });
 });
