@@ -99,6 +99,8 @@ export class Peers {
   readonly #dialled = new Map<string, string | undefined>();
   readonly #member: ClusterMember;
   readonly #connected = new Set<string>();
+  /** The servers whose first connection attempt has not ended. */
+  readonly #untried = new Set<string>();
   readonly #log = new ConnectionLog((server, message, level, isConnected) => {
     // A failure is expected while the peer is still starting (`info`), or this server is stopping.
     const isExpected = level === 'info' || this.#lifecycle.isStopping;
@@ -260,6 +262,7 @@ export class Peers {
       const known = this.#watch.addressOf(server);
       const address = this.#lifecycle.conflict === undefined ? known : undefined;
       if (this.#dialled.has(name) && this.#dialled.get(name) === address) continue;
+      if (!this.#dialled.has(name) && address !== undefined) this.#untried.add(name);
       this.#dialled.set(name, address);
       if (address === undefined) gateway.hold(name);
       else gateway.add(name, address);
@@ -275,6 +278,7 @@ export class Peers {
       gateway.remove(name);
       this.#dialled.delete(name);
       this.#connected.delete(name);
+      this.#untried.delete(name);
       this.#watch.forget(name);
     }
     this.#watch.wake();
@@ -291,9 +295,11 @@ export class Peers {
     else this.#disconnected(server);
     if (isConnected) void this.#learnFrom(address);
     else this.#watch.wake();
+    // A probe could outlast this server's start, which would then report running replicas as dead.
+    const isFirstAttempt = this.#untried.delete(server);
     for (const node of nodesOn(this.#layout, server)) {
-      if (isConnected) void this.#awaitReplica(server, node);
-      else this.#store.replicas.setReachable(node, false);
+      if (isConnected && !isFirstAttempt) void this.#awaitReplica(server, node);
+      else this.#store.replicas.setReachable(node, isConnected);
     }
   }
 

@@ -31,7 +31,7 @@ test('startStore: joined programs share one store, which survives the loss of an
   t.equal(await clerk?.get('key'), 'abc');
 });
 
-test('a restarted server sends no request to a replica before that replica has answered', async (t) => {
+test('a restarted server sends no request to a replica before its server has connected', async (t) => {
   const ports = await freePorts(3);
   const list = ports.map((port) => `127.0.0.1:${port}`);
   const folder = t.testdir();

@@ -129,7 +129,9 @@ export class PortThreadLink {
     this.#channel = channel;
     channel.on('message', (message: FromPortThread) => this.#handleMessage(message));
     for (const report of this.#reports.values()) this.#post(report);
-    for (const node of layout.nodes.filter(isDead)) this.#post({ type: 'died', node });
+    for (const node of layout.nodes.filter(isDead)) {
+      this.#post({ type: 'died', node: layout.addressOf(node) });
+    }
     if (this.#isOpen) this.#post({ type: 'open', ports: this.#ports });
   }
 
