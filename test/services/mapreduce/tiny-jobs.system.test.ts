@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { mapReduce } from '../../../src/services/mapreduce/job/job.js';
+import { JobActors } from '../../../src/services/mapreduce/job/job-actors.js';
 import { planJob } from '../../../src/services/mapreduce/job/job-plan.js';
 import type { MapReduceOptions } from '../../../src/services/mapreduce/options.js';
 
@@ -32,6 +33,25 @@ test('a tiny job starts with one worker, unless the caller chooses', { skip }, a
   t.ok(await startsAll('large'));
   t.ok(await startsAll('tiny', { workers: 2 }));
   t.ok(await startsAll('tiny', { onStart: () => {} }));
+});
+
+test("only a tiny job runs a worker on the coordinator's thread", { skip }, async (t) => {
+  const folder = t.testdir({ tiny: 'a b' });
+  const countThreads = async (more: Partial<MapReduceOptions>) => {
+    const paths = { inputs: [join(folder, 'tiny')], out: join(folder, 'out') };
+    const options = { app: 'wc', ...paths, ...more };
+    const plan = await planJob(options);
+    let count = 0;
+    const counted = () => count++;
+    process.on('worker', counted);
+    const actors = await JobActors.start({ spec: plan.spec, plan: plan.tasks }, plan, {}, options);
+    process.off('worker', counted);
+    await actors.close();
+    plan.output.close();
+    return count;
+  };
+  t.equal(await countThreads({}), 1);
+  t.equal(await countThreads({ workers: 1 }), 2);
 });
 
 test('a tiny job with slow tasks gets its other workers', { skip }, async (t) => {

@@ -13,6 +13,7 @@ const CASES: readonly (readonly [what: string, threads: number, words: readonly 
   ['the page', 0, [...SERVE, '--http-port', '0']],
   ['a worker', 1, ['mapreduce', 'wc', 'in.txt', '--workers', '1']],
   ['the thread of an attempt', 2, ['mapreduce', 'wc', 'in.txt', '--workers', '1']],
+  ['an attempt of a tiny job', 1, ['mapreduce', 'wc', 'in.txt']],
   ['the process of an app', 0, ['mapreduce', 'app.mjs', 'in.txt']],
   ['a thread for seeds', 3, ['sim', '--seeds', '1..4', '--duration', '1', '--jobs', '4']],
   ['the process of a benchmark', 1, ['bench', 'mailbox', '--quick']],
@@ -32,7 +33,7 @@ test('cli: a command that gets too few threads ends, and says why', { skip: noSu
     const { status, stderr } = runWithThreads(threads, [MAIN, ...given, ...out]);
     t.equal(status, 1, `${what}: ${stderr}`);
     t.match(stderr, /(error:|\[fatal\]) .*could not be started: .*EAGAIN.*ulimit -u/, what);
-    t.notMatch(stderr, /a bug in Conclave|Unhandled|\n {4}at /, what);
+    t.notMatch(stderr, /a bug in Conclave|Unhandled|coordinator has died|\n {4}at /, what);
   }
   t.end();
 });

@@ -42,12 +42,17 @@ type TasksContext = Pick<PortContext, 'complete' | 'onStop'> & Partial<PortConte
 interface TasksOptions {
   /** The environment of a user module; default: that of this thread. */
   readonly environment?: JobEnvironment;
-  /** Called if no thread or process can be started. By default it throws. */
+  /** Called if no thread or process can be started. By default it crashes the actor. */
   readonly notStarted?: (message: string) => void;
 }
 
-function crash(message: string): never {
-  throw new Error(message);
+/** An uncaught exception would also end the other actors of a shared thread. */
+function crash({ thread }: TasksContext, message: string): void {
+  const fail = (): never => {
+    throw new Error(message);
+  };
+  if (thread === undefined) fail();
+  else thread.guard(fail);
 }
 
 export class PiscinaTasks implements TasksPort {
@@ -63,9 +68,9 @@ export class PiscinaTasks implements TasksPort {
   #queue: TaskAttempt[] = [];
   #current: Current | undefined;
 
-  constructor(context: TasksContext, { environment, notStarted = crash }: TasksOptions = {}) {
+  constructor(context: TasksContext, { environment, notStarted }: TasksOptions = {}) {
     this.#context = context;
-    this.#notStarted = notStarted;
+    this.#notStarted = notStarted ?? ((message) => crash(context, message));
     this.#pools = { builtin: new AttemptPool(), module: new ProcessPool(environment) };
     context.onStop(() => this.stop());
   }

@@ -7,12 +7,13 @@ import type { CoordinatorInput } from '../../../../actors/mapreduce/coordinator-
 import { encodeWorkerId } from '../../../../actors/mapreduce/wire.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
-import type { SystemEvent } from '../../../runtime/host/system-options.js';
+import type { SharedThreadOptions, SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../../runtime/support/timers.js';
 import { ActorSystem } from '../../../runtime/system/actor-system.js';
 import type { JobEnvironment } from '../job-environment.js';
 import type { JobControl, MapReduceOptions } from '../options.js';
+import type { JobPlan } from './job-plan.js';
 import type { WorkerInput } from './mr-worker.js';
 import type { ReplicatedCoordinator } from './replicated-coordinator.js';
 
@@ -20,6 +21,8 @@ const COORDINATOR = 'mr-coordinator';
 const CLIENT = 'mr-client';
 /** A tiny job that still runs after this long has slow tasks, and gets all its workers. */
 const LATER_WORKERS_MILLIS = 1_000;
+/** A tiny job's first worker shares the coordinator's thread, because starting one is slow. */
+const TINY_JOB_THREAD: SharedThreadOptions = { index: 0, limits: {} };
 
 type Exit = Extract<SystemEvent, { type: 'exited' }>;
 type OnEvent = NonNullable<MapReduceOptions['onEvent']>;
@@ -41,7 +44,7 @@ export class JobActors implements JobControl {
 
   static async start(
     input: CoordinatorInput,
-    workersCount: number,
+    { workersCount, firstWorkersCount }: Pick<JobPlan, 'workersCount' | 'firstWorkersCount'>,
     environment: JobEnvironment,
     options: MapReduceOptions,
   ): Promise<JobActors> {
@@ -57,8 +60,13 @@ export class JobActors implements JobControl {
     try {
       // Start the coordinator first, so that its mailbox can queue the workers' first requests.
       const isReplicated = options.replicatedCoordinator === true;
-      const coordinator = isReplicated ? actors.#replicate(input) : actors.#spawnCoordinator(input);
-      await Promise.all([coordinator, ...Array.from({ length: workersCount }, actors.addWorker)]);
+      const thread = firstWorkersCount < workersCount ? TINY_JOB_THREAD : undefined;
+      const started: Promise<unknown>[] = [
+        isReplicated ? actors.#replicate(input) : actors.#spawnCoordinator(input, thread),
+      ];
+      for (let i = 0; i < firstWorkersCount; i++) started.push(actors.#spawnWorker(thread));
+      await Promise.all(started);
+      actors.#addWorkersLater(workersCount - firstWorkersCount);
       return actors;
     } catch (error) {
       await actors.close();
@@ -81,13 +89,7 @@ export class JobActors implements JobControl {
 
   readonly killWorker = (name: string): Promise<void> => this.system.kill(name);
 
-  readonly addWorker = async (): Promise<string> => {
-    this.#workersCount += 1;
-    const name = `mr-worker-${this.#workersCount}`;
-    const input: WorkerInput = { coordinator: COORDINATOR, environment: this.#environment };
-    await this.system.spawn({ name, module: new URL('./mr-worker.js', import.meta.url), input });
-    return name;
-  };
+  readonly addWorker = (): Promise<string> => this.#spawnWorker();
 
   readonly killCoordinator = (): Promise<string> => {
     if (this.#replicated !== undefined) return this.#replicated.killLeader();
@@ -96,7 +98,7 @@ export class JobActors implements JobControl {
   };
 
   /** The job continues without a worker that cannot start, because it already has another. */
-  addWorkersLater(count: number): void {
+  #addWorkersLater(count: number): void {
     const warn = (error: unknown): void => {
       const message = `a further worker could not start: ${messageOf(error)}`;
       if (!this.#isClosing) this.#onEvent({ level: 'warn', message });
@@ -113,10 +115,22 @@ export class JobActors implements JobControl {
     await Promise.all([this.system.close(), this.#replicated?.close()]);
   }
 
-  async #spawnCoordinator(input: CoordinatorInput): Promise<void> {
+  async #spawnWorker(sharedThread?: SharedThreadOptions): Promise<string> {
+    this.#workersCount += 1;
+    const name = `mr-worker-${this.#workersCount}`;
+    const module = new URL('./mr-worker.js', import.meta.url);
+    const input: WorkerInput = { coordinator: COORDINATOR, environment: this.#environment };
+    await this.system.spawn({ name, module, input, sharedThread });
+    return name;
+  }
+
+  async #spawnCoordinator(
+    input: CoordinatorInput,
+    sharedThread?: SharedThreadOptions,
+  ): Promise<void> {
     const module = new URL('./coordinator.js', import.meta.url);
     const supervision = { restart: 'never' } as const;
-    await this.system.spawn({ name: COORDINATOR, module, input, supervision });
+    await this.system.spawn({ name: COORDINATOR, module, input, supervision, sharedThread });
   }
 
   async #replicate(input: CoordinatorInput): Promise<void> {

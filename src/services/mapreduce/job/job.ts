@@ -80,8 +80,7 @@ async function runJob(
   startedAt: number,
 ): Promise<MapReduceReport> {
   const input = { spec: plan.spec, plan: plan.tasks };
-  const actors = await JobActors.start(input, plan.firstWorkersCount, environment, options);
-  actors.addWorkersLater(plan.workersCount - plan.firstWorkersCount);
+  const actors = await JobActors.start(input, plan, environment, options);
   const client: ClientState = { files: undefined, isStopped: false };
   let stopListening = (): void => {};
   const interruption = new Promise<never>((_, reject) => {
