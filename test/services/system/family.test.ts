@@ -1,9 +1,5 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
-import { isDeepStrictEqual } from 'node:util';
 import { test } from 'tap';
-import * as xstate from 'xstate';
-import { stream } from '../../../src/runtime/random/prng.js';
-import { NO_MEMBERS } from '../../../src/runtime/trace/samples.js';
 import { MemberTimers } from '../../../src/services/system/families/member-timers.js';
 import type { ActorQueries } from '../../../src/services/system/host.js';
 import { defineSystem, keyOf, member, peer, senderOf } from '../../../src/services/system/index.js';
@@ -11,9 +7,9 @@ import { memberAddress, threadNames } from '../../../src/services/system/messagi
 import { encodeMessage, withRoute } from '../../../src/services/system/messaging/messages.js';
 import { receiverOf } from '../../../src/services/system/messaging/receivers.js';
 import { decodeRecord } from '../../../src/services/system/storage/records.js';
+import { add, call, familyOf, machine, remove, x } from './test-family.js';
 import { message, TestHost } from './test-host.js';
 
-const x: any = xstate;
 const KEYS = [
   '',
   'a',
@@ -32,39 +28,6 @@ const KEYS = [
   '😀',
   '#'.repeat(512),
 ];
-
-const machine = x.createMachine({
-  context: ({ self, input }: any) => ({ key: keyOf(self), list: input.list }),
-  initial: 'open',
-  states: {
-    open: {
-      on: {
-        add: { actions: ({ context, event }: any) => context.list.push(event.text.trim()) },
-        wait: 'waiting',
-        break: 'broken',
-        finish: 'finished',
-      },
-    },
-    waiting: {
-      invoke: { src: x.fromPromise(async () => {}), input: ({ context }: any) => context.key },
-      after: { 100: 'finished' },
-    },
-    broken: { after: { 1: { actions: () => JSON.parse('{') } } },
-    finished: { type: 'final' },
-  },
-});
-const spec = { machine, persist: true, input: { list: [] } };
-
-function call(key: string, event: any, kind: 'awaited' | 'remove' = 'awaited', options?: any) {
-  const route = { from: 'application', to: memberAddress('me', key) };
-  const payload = withRoute(encodeMessage(kind, event, options), route);
-  return message(event, { from: 'application', rpc: 'request', payload });
-}
-const add = (key: string, text?: string) => call(key, { type: 'add', text });
-const remove = (key: string) => call(key, { type: 'remove' }, 'remove');
-const familyOf = (records: Uint8Array[] = [], more = {}, options = {}) => {
-  return new TestHost({ ...spec, ...more }, records, { isFamily: true, ...options });
-};
 
 function read(host: TestHost, key: string): any {
   let state: any = 'no answer';
@@ -355,29 +318,22 @@ test('family: a member that is removed during its backoff does not restart', asy
 test('family: the log stays near the size of the live data, and keeps all of it', async (t) => {
   const host = familyOf();
   const kept = () => host.records.slice(Math.max(0, host.forgotten - 1));
+  const keptBytes = () => kept().reduce((sum, record) => sum + record.length, 0);
   const keys = Array.from({ length: 40 }, (_, at) => `${at}`);
   host.receive(...keys.map((key) => add(key, 'x'.repeat(20_000))));
+  let largestBytes = 0;
   for (let round = 1; round <= 300; round++) {
     // A compaction takes several turns, between which members change and are removed.
     host.receive(add('1', `${round}`), ...(round % 10 ? [] : [remove(`${round / 10 + 1}`)])).sync();
-    t.ok(Buffer.concat(kept()).length < 4 * 40 * 20_500 + 2 ** 20);
+    largestBytes = Math.max(largestBytes, keptBytes());
     if (round % 20 === 0) t.same(list(familyOf(kept())).sort(), list(host).sort());
   }
+  t.ok(largestBytes < 4 * 40 * 20_500 + 2 ** 20, `the log has reached ${largestBytes} bytes`);
   t.equal(read(familyOf(kept()), '1').context.list.length, 301);
   t.ok(host.forgotten > 300, 'it has compacted several times');
   host.receive(...keys.map((key) => add(key, 'x'.repeat(40_000)))).settle();
   host.receive(...keys.map(remove)).settle();
   t.same([kept().length, list(familyOf(kept()))], [1, []]);
-});
-
-test('family: the limit of 16 MiB applies to each member', async (t) => {
-  const text = 'x'.repeat(9 * 2 ** 20);
-  const { sent } = familyOf().receive(add('a', text), add('b', text), add('a', text)).sync();
-  t.match(sent, [
-    { type: 'handled' },
-    { type: 'handled' },
-    { error: { message: /exceeds 16 MiB/ } },
-  ]);
 });
 
 test('family: a member sees the address of the member that has sent a message', async (t) => {
@@ -492,49 +448,4 @@ test('family: between a capture and its release, steps go on but nothing leaves'
   const copies = Array.from({ [Symbol.iterator]: () => records }, (parts) => Buffer.concat(parts));
   const restored = familyOf(copies);
   t.same([list(restored), read(restored, 'a').context.list], [['a active', 'b active'], ['1']]);
-});
-
-test('family: the counts agree with the list after any steps, crashes and restarts', async (t) => {
-  const random = stream(136, 'counts');
-  for (const persist of [false, true]) {
-    const more = { persist, expireAfterMs: 5000 };
-    let host = familyOf([], more);
-    const seen = new Set<string>();
-    const mismatches: number[] = [];
-    for (let round = 0; round < 1500; round++) {
-      const key = `${random.below(6)}`;
-      const type = random.pick([
-        'add',
-        'wait',
-        'break',
-        'finish',
-        'remove',
-        'retry',
-        'time',
-        'time',
-      ]);
-      if (type === 'retry') host.queries.retry?.(memberAddress('me', key), () => {});
-      else if (type !== 'time') host.receive(type === 'remove' ? remove(key) : call(key, { type }));
-      else
-        for (const _ of Array(8))
-          Object.assign(host, { now: host.now + 300_000 })
-            .turn()
-            .settle();
-      if (round % 200 === 0) host = familyOf(host.settle().records, more);
-      const listed: Record<string, number> = { failed: 0 };
-      const filter = { state: undefined, status: undefined, limit: Infinity, after: undefined };
-      host.queries.list((members) => {
-        for (const { status, state } of members) {
-          const name = status === 'failed' ? status : String(state);
-          listed[name] = (listed[name] ?? 0) + 1;
-          seen.add(name);
-        }
-      }, filter);
-      const { failed, states } = host.settle().queries.count?.() ?? NO_MEMBERS;
-      const { '': _root, ...counted } = states;
-      if (!isDeepStrictEqual({ failed, ...counted }, listed)) mismatches.push(round);
-    }
-    t.same(mismatches, []);
-    t.ok(seen.has('finished') && seen.has('failed') === persist, [...seen].join());
-  }
 });
