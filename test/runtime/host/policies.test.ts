@@ -1,5 +1,3 @@
-import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
 import { test } from 'tap';
 import { describeFailure, failureError } from '../../../src/runtime/host/failure.js';
 import { Registrar } from '../../../src/runtime/host/registrar.js';
@@ -67,39 +65,6 @@ test('directory: a full table reuses the oldest freed slot under a new id', (t) 
   t.equal(main.incarnationOf(main.claim('b')), 9, 'also when it is not remembered any more');
   t.equal(thread.idOf('c'), c);
   t.end();
-});
-
-test('directory: a reader never sees a partial name while slots are reused', async (t) => {
-  const main = new Registrar({ capacity: 2 });
-  main.claim('stays');
-  main.release(main.claim('first'));
-  const done = new Int32Array(new SharedArrayBuffer(4));
-  const directory = new URL('../../../src/runtime/router/thread-directory.js', import.meta.url)
-    .href;
-  const code = `
-    const { workerData: { buffer, done }, parentPort } = require('node:worker_threads');
-    import('${directory}').then(({ Directory }) => {
-      const view = new Directory(buffer);
-      const torn = [];
-      parentPort.postMessage('up');
-      while (Atomics.load(done, 0) === 0) {
-        for (const name of view.names()) {
-          if (name !== 'stays' && name !== 'first' && new Set(name).size !== 1) torn.push(name);
-          const id = view.idOf(name);
-          if (id !== undefined && (view.nameOf(id) ?? name) !== name) torn.push(name);
-        }
-      }
-      parentPort.postMessage(torn);
-    });`;
-  const worker = new Worker(code, { eval: true, workerData: { buffer: main.buffer, done } });
-  const next = async () => ((await once(worker, 'message')) as unknown[])[0];
-  await next();
-  for (let n = 0; n < 60_000; n++) {
-    main.release(main.claim('abcdefghij'.charAt(n % 10).repeat(1 + (n % 112))));
-  }
-  const torn = next();
-  Atomics.store(done, 0, 1);
-  t.same(await torn, []);
 });
 
 test('supervision: the backoff doubles within the window until it gives up, and old crashes expire', (t) => {

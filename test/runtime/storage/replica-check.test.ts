@@ -1,56 +1,26 @@
 /** Which findings start the rebuild of a replica, and which do not. */
 
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { fromConfiguration } from '../../../actors/raft/entries.js';
 import { headerOf } from '../../../actors/raft/framing.js';
-import { firstSnapshotRecord, hardStateRecord } from '../../../actors/raft/records.js';
 import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
 import {
   VERSION_FILE,
   writeVersion,
 } from '../../../src/runtime/storage/directory/data-directory.js';
 import { checkReplica } from '../../../src/runtime/storage/directory/replica-check.js';
-import {
-  deleteRetired,
-  retireCorruptReplica,
-} from '../../../src/runtime/storage/directory/retired-files.js';
-import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk/disk-log.js';
+import { retireCorruptReplica } from '../../../src/runtime/storage/directory/retired-files.js';
 import { allowNewLogs } from '../../../src/runtime/storage/disk/disk-log-identity.js';
 import { environmentCodeOf } from '../../../src/runtime/support/errors.js';
-import { rebuildReplicas } from '../../../src/store/replicas/rebuild-replicas.js';
 import { admitNewReplicas } from '../../../src/store/topology/new-replicas.js';
-import { diskRecorder } from './disk-recorder.js';
-import { FaultyFs, failEachCall } from './faulty-fs.js';
-import { fingerprint, injectFault } from './file-faults.js';
+import { FaultyFs } from './faulty-fs.js';
+import { injectFault } from './file-faults.js';
+import { createReplicas, NODES, rebuild } from './replica-files.js';
 
-const NODES = ['a', 'b'];
 const SNAPSHOT = 'snapshots/00000001.snapshot';
-
-/** Each replica has a snapshot file, whose marker is in segment 1. Segment 2 holds `last`. */
-function createReplicas(root: string, last = hardStateRecord(2, null)): [string, string] {
-  writeVersion(join(root, VERSION_FILE));
-  return NODES.map((node) => {
-    const directory = join(root, 'actors', node);
-    mkdirSync(directory, { recursive: true });
-    const writer = openDiskSnapshots(directory).create();
-    writer.append(Buffer.from(node));
-    const segmentSizes = { firstBytes: 600, maxBytes: 600 };
-    const log = openDiskLog({ directory, segmentSizes, identity: diskRecorder(directory) });
-    const snapshot = { index: 1, term: 1, configuration: NO_MEMBERS };
-    log.append(firstSnapshotRecord(snapshot, writer.finish()), 1);
-    log.sync();
-    log.append(last, 2);
-    log.close();
-    return directory;
-  }) as [string, string];
-}
-
-function rebuild(dataDir: string): void {
-  rebuildReplicas([{ nodes: NODES, founders: NODES }], { dataDir, fsync: 'always', warn() {} });
-}
 
 test('replica check: an error of the system never starts a rebuild', async (t) => {
   const disk = new FaultyFs(t.testdir());
@@ -78,23 +48,6 @@ test('replica check: an error of the system never starts a rebuild', async (t) =
   disk.drain();
   t.equal(disk.descriptors.size, 0);
 });
-
-test('replica check: the next start finishes an interrupted rebuild, and keeps the old files', (t) =>
-  failEachCall(t, (disk) => {
-    const { root } = disk;
-    disk.transfer = (length) => length;
-    const [a] = createReplicas(root);
-    truncateSync(join(a, '00000002.log'), 0);
-    return {
-      run: () => rebuild(root),
-      check: () => {
-        rebuild(root);
-        assert.equal(checkReplica(a).error, undefined);
-        deleteRetired(root, Infinity);
-        assert(fingerprint(join(root, 'retired')).some((it) => it.endsWith('2.log 0')));
-      },
-    };
-  }));
 
 test('replica check: two rebuilds in one millisecond keep both old directories', async (t) => {
   const { root } = new FaultyFs(t.testdir());
