@@ -1,24 +1,9 @@
 import { test } from 'tap';
-import { createMachine, emit, forwardTo, fromCallback } from 'xstate';
-import { clientAddress } from '../../../actors/client-address.js';
+import { createMachine } from 'xstate';
 import { decodeReply, encodeRequest, READ } from '../../../actors/durable/protocol.js';
 import { headerOf } from '../../../src/services/durable/record/header.js';
+import { CALLER, machineOf } from './call-only-machine.js';
 import { TestCluster } from './test-cluster.js';
-
-const CALLER = clientAddress('caller', 'test');
-
-function machineOf(name: string, log: string[], version = '1') {
-  const src = fromCallback<{ type: 'say'; n: number }>(({ receive }) => {
-    log.push(`${name} starts`);
-    receive((event) => log.push(`${name} gets ${event.n}`));
-  });
-  return createMachine({
-    version,
-    invoke: { id: 'job', src },
-    after: { 50: { actions: () => void log.push(`${name} fires`) } },
-    on: { say: { actions: [forwardTo('job'), emit({ type: 'said' })] } },
-  });
-}
 
 test('call-only: timers and jobs wait for a worker, with their events', async (t) => {
   const [cluster, log] = [new TestCluster(), [] as string[]];
@@ -50,23 +35,6 @@ test('call-only: a worker that listens and sends before its claim sees each even
   await ref.send({ type: 'say', n: 2 });
   await cluster.advance(10);
   t.same(log.sort(), ['said', 'said', 'worker gets 1', 'worker gets 2', 'worker starts']);
-});
-
-test('call-only: too many waiting events refuse a call, and none is dropped', async (t) => {
-  const [cluster, log] = [new TestCluster(), [] as string[]];
-  const caller = cluster.start(machineOf('caller', log), {}, CALLER);
-  const event = { type: 'say', n: 1, text: 'x'.repeat(600_000) };
-  for (const id of 'abcde') {
-    const ref = await caller.create(id);
-    await ref.send(event);
-    await ref.send(event);
-  }
-  cluster.store.move(0);
-  await t.rejects(caller.get('a').send(event), { code: 'LIMIT', message: /worker/ });
-  cluster.start(machineOf('worker', log));
-  await cluster.advance();
-  t.equal(log.filter((it) => it === 'worker gets 1').length, 10);
-  await t.resolves(caller.get('a').send(event));
 });
 
 test('call-only: a worker that must migrate the instance delivers its events', async (t) => {

@@ -1,61 +1,8 @@
 import * as fc from 'fast-check';
 import { test } from 'tap';
-import { Refusal, RequestParser } from '../../../src/services/redis/protocol/request-parser.js';
+import { RequestParser } from '../../../src/services/redis/protocol/request-parser.js';
 import { parseWhole } from './reference-parser.js';
-
-const MIB = 1024 * 1024;
-
-function bytesOf(text: string): Uint8Array {
-  return Uint8Array.from(Buffer.from(text, 'latin1'));
-}
-
-/** Takes requests out of a parser, and keeps what they said. */
-class Reader {
-  readonly parser = new RequestParser({ valueBytes: MIB, commandBytes: 4 * MIB });
-  readonly requests: string[][] = [];
-  readonly refusals: string[] = [];
-  isBroken = false;
-
-  /** At most so many. */
-  take(count: number): void {
-    for (let left = count; left > 0 && !this.isBroken; left--) {
-      const found = this.parser.next();
-      if (found === undefined) return;
-      if (found instanceof Refusal) {
-        this.refusals.push(found.message);
-        this.isBroken = found.isFatal;
-      } else this.requests.push(found.map((word) => Buffer.from(word).toString('latin1')));
-    }
-  }
-
-  get got() {
-    return { requests: this.requests, refusals: this.refusals, isBroken: this.isBroken };
-  }
-}
-
-function parse(chunks: Iterable<Uint8Array>, isUnauthenticated = false): Reader['got'] {
-  const reader = new Reader();
-  reader.parser.isUnauthenticated = isUnauthenticated;
-  for (const chunk of chunks) {
-    reader.parser.push(chunk);
-    reader.take(Number.POSITIVE_INFINITY);
-    if (reader.isBroken) break;
-  }
-  return reader.got;
-}
-
-/** As pieces of these lengths, over and over. */
-function* cut(input: Uint8Array, lengths: readonly number[]): Generator<Uint8Array> {
-  for (let at = 0, piece = 0; at < input.byteLength; piece++) {
-    const length = lengths[piece % lengths.length] as number;
-    yield input.slice(at, at + length);
-    at += length;
-  }
-}
-
-function asArray(words: readonly string[]): string {
-  return `*${words.length}\r\n${words.map((it) => `$${it.length}\r\n${it}\r\n`).join('')}`;
-}
+import { asArray, bytesOf, cut, MIB, parse, Reader } from './request-reader.js';
 
 const latin1 = fc
   .array(fc.integer({ min: 0, max: 255 }), { maxLength: 40 })
@@ -226,12 +173,6 @@ test('requests: a declared length allocates no memory', (t) => {
   const after = process.memoryUsage();
   const heldBytes = after.rss - before.rss + after.arrayBuffers - before.arrayBuffers;
   t.ok(heldBytes / parsers.length < 30_000, `${heldBytes / parsers.length} bytes each`);
-  t.end();
-});
-
-test('requests: a megabyte that comes in single bytes takes linear time', (t) => {
-  const got = parse(cut(bytesOf(asArray(['SET', 'k', 'x'.repeat(MIB)])), [1]));
-  t.equal(got.requests[0]?.[2]?.length, MIB);
   t.end();
 });
 

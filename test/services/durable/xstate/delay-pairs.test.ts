@@ -1,10 +1,8 @@
 /** Which timers of a state are still to fire after a series of deploys, without any host. */
 import { test } from 'tap';
-import { stream } from '../../../../src/runtime/random/prng.js';
-import type { ActorTree } from '../../../../src/services/durable/xstate/actor-tree.js';
 import { fingerprintOf } from '../../../../src/services/durable/xstate/fingerprint.js';
 import { fail, KEEP, type Untyped, untyped } from '../fixtures.js';
-import { generateReleases, machineOfRelease, pick, timersOf } from '../histories/releases.js';
+import { fireUntil } from './fire-until.js';
 import { definitionOf, restored, started } from './trees.js';
 
 const TRANSITIONS: Untyped = {
@@ -33,11 +31,6 @@ function releaseOf(text: string) {
   return text.includes('migrate')
     ? definitionOf({ ...config, version: '2' }, KEEP)
     : definitionOf(config);
-}
-
-function fireUntil(tree: ActorTree, ms: number): ActorTree {
-  tree.retime().fireAll(({ delayMicros }) => delayMicros <= 1000 * ms);
-  return tree;
 }
 
 /** The timers up to 20 fire in the first release. The result lists the pending timers. */
@@ -114,33 +107,6 @@ test("an edit of a timer's params starts a sweep, because the next deploy compar
   const hashesOf = (text: string) => fingerprintOf(releaseOf(text));
   t.notSame(hashesOf('20p 60a'), hashesOf('20q 60a'));
   t.notSame(hashesOf('20p 60q'), hashesOf('20r 60q'));
-});
-
-test('each generated timer fires once, and new numbers are never refused', async (t) => {
-  t.setTimeout(0);
-  const count = Number(process.env['SEEDS'] ?? 60);
-  for (let seed = 0; seed < count; seed++) {
-    const random = stream(seed, 'timer edits');
-    const focus = pick(random, ['numbers', 'moves', 'timers', 'timers', 'details'] as const);
-    const releases = generateReleases(random, 4, focus);
-    let tree: ActorTree | undefined;
-    let names: string[] = [];
-    for (const [position, release] of releases.entries()) {
-      const m = machineOfRelease({ release, position, hasPlainActions: false, nowMs: () => 0 });
-      const definition = definitionOf({}, { machines: { m } });
-      try {
-        tree = fireUntil(tree ? restored(tree, { definition }) : started(definition), 1_000);
-        names = timersOf(release).map(({ name }) => name);
-      } catch (error) {
-        if (focus === 'numbers' || !/ambiguous/.test(String(error))) t.error(error, `seed ${seed}`);
-      }
-    }
-    const { log } = fireUntil(tree as ActorTree, Infinity).snapshot.context;
-    const wrong = names.filter(
-      (name) => log.filter((it: Untyped) => it.name === name).length !== 1,
-    );
-    t.same(wrong, [], `seed ${seed}`);
-  }
 });
 
 test("a timer's params may hold any object, and a client's state does not count", async (t) => {
