@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { readCourseFolder } from '../../../../src/tools/cli/lab/go/course-folder.js';
 import { planOf } from '../../../conformance/plan-of.js';
-import { conclave } from '../../cli/child.js';
 import { conclaveHere } from '../../cli/in-process.js';
 import { COURSE, courseOf, type Year } from './course.js';
 
@@ -69,7 +68,10 @@ test('a wrong path gets advice', async (t) => {
 });
 
 test('without Go, the command says how to get it', async (t) => {
-  t.match(await conclave(['lab', '3', join(COURSE, 'raft')], { env: { PATH: t.testdir() } }), {
+  const { PATH } = process.env;
+  t.teardown(() => Object.assign(process.env, { PATH }));
+  process.env['PATH'] = t.testdir();
+  t.match(await conclaveHere(['lab', '3', join(COURSE, 'raft')]), {
     code: 1,
     stderr: /no `go` on the PATH\. Install Go from https:\/\/go\.dev\/dl/,
   });
