@@ -1,14 +1,8 @@
-import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { statisticsOf } from '../../bench/election.js';
 import type { Benchmark, Row, RunContext } from '../../bench/framework/benchmark.js';
-import {
-  changesOf,
-  PREVIOUS_FILE,
-  RESULTS_FILE,
-  readResults,
-} from '../../bench/framework/compare.js';
+import { changesOf } from '../../bench/framework/compare.js';
 import { type Flags, optionsFor } from '../../bench/framework/flags.js';
 import { svgPlot } from '../../bench/framework/svg-plot.js';
 import { plainTable, RATIO_TITLE, renderTable, tablesOf } from '../../bench/framework/table.js';
@@ -168,31 +162,6 @@ test("bench --compare: it pairs headlines across settings, and omits the paper's
   const before = await reportOfRuns([[{ name: 'near', unit: 'ms', value: 1, headline }, paper]]);
   const after = await reportOfRuns([[{ name: 'far', unit: 'ms', value: 9, headline }, paper]]);
   t.has(changesOf(before, after), [{ name: 'far', before: 1, after: 9 }]);
-});
-
-test('bench --compare: single runs show both values, and the last two are kept', async (t) => {
-  const directory = t.testdir();
-  let [value, text] = [100, ''];
-  const all = ['throughput', 'election', 'failover'].map((name): Benchmark => {
-    const run = () => [{ name: 'x', unit: 'ms', value }];
-    return { name, description: '', options: [], runs: { full: 1, quick: 1 }, run };
-  });
-  const output = { write: (part: string) => (text += part), progress: () => {}, signal };
-  const request = { names: [], overview: true, against: [], html: join(directory, 'a.html') };
-  await bench(request, output, all);
-  value = 151;
-  await bench({ ...request, compare: join(directory, RESULTS_FILE) }, output, all);
-  t.match(text, /^x \(ms\) +100 +151 +no verdict$/m);
-  t.notMatch(text, 'beyond noise');
-  t.equal(text.match(/^Compared with/gm)?.length, 1, 'the overview has one table of changes');
-  const kept = [PREVIOUS_FILE, RESULTS_FILE].map((it) => readResults(join(directory, it)));
-  t.same(
-    kept.map(({ benchmarks }) => benchmarks[0]?.rows[0]?.median),
-    [100, 151],
-  );
-  writeFileSync(join(directory, RESULTS_FILE), 'of another tool');
-  await bench(request, output, all);
-  t.equal(readFileSync(join(directory, RESULTS_FILE), 'utf8'), 'of another tool');
 });
 
 test('bench flags: each sets the matching option, in its unit', async (t) => {

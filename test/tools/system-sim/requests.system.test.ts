@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
-/** The stories of failures that need requests, and the command's output about `requests`. */
+/** The timing and limits of `requests`, the stories of failures, and the command's output. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
@@ -23,6 +23,86 @@ const CHECKOUT_MISTAKES = Object.entries(MISTAKES['examples/checkout.ts'] ?? {})
 function fileWith(t: Test, source: string): string {
   return join(projectWith(t, { 'a.ts': source }), 'a.ts');
 }
+
+test('requests: none goes to an actor that is down', async (t) => {
+  const a = actorOf({ on: { ping: { actions: () => {} } } });
+  const system = defineSystem({ actors: { a }, requests: { a: ['ping'] } });
+  const types = new Set<string>();
+  for (let seed = 1; seed <= 40; seed++) {
+    const { trace } = simulate({ scenario: searchScenario(system), seed, isTraced: true });
+    for (const { type } of trace?.events ?? []) types.add(type);
+  }
+  t.ok(types.has('exit') && types.has('deliver'));
+  t.notOk(types.has('drop'));
+});
+
+test("requests: 'times' limits each key, and other requests have no limit", async (t) => {
+  const on = { once: { actions: count('once') }, often: { actions: count('often') } };
+  const members = ({ families }: any): any[] => [...families.a.values()].map((it) => it.context);
+  const config = {
+    families: { a: actorOf({ context: { once: 0, often: 0 }, on }) },
+    requests: { a: { keys: ['A', 'B'], events: [{ send: 'once', times: 2 }, 'often'] } },
+    invariant: (_: any, tools: any) => members(tools).every(({ once }) => once <= 2),
+    sometimes: {
+      all: (_: any, tools: any) =>
+        members(tools).filter(({ once, often }) => once === 2 && often > 10).length === 2,
+    },
+  };
+  t.match(search(config, { seeds: 30 }), { failures: [], unmet: [], unsent: [], isIdle: false });
+});
+
+test('requests: they come milliseconds apart, at a deadline, and after the longest timer', async (t) => {
+  const YEAR = 365 * 86_400_000;
+  const mark = (name: string, isTrue: (context: any) => boolean) => ({
+    actions: x.assign(({ context }: any) => ({
+      [name]: context[name] || isTrue(context),
+      at: performance.now(),
+    })),
+  });
+  const heart = {
+    initial: 'on',
+    states: { on: { after: { 500: { target: 'on', reenter: true } } } },
+  };
+  const configOf = (ms: number, others = {}) => ({
+    actors: {
+      ...others,
+      a: actorOf({
+        context: { at: -99 },
+        initial: 'early',
+        states: {
+          early: {
+            after: { [ms]: 'late' },
+            on: {
+              quick: mark('quick', ({ at }) => performance.now() - at < 3),
+              race: mark('race', () => ms - performance.now() < 10),
+            },
+          },
+          late: { on: { quick: mark('late', () => true) } },
+        },
+      }),
+    },
+    requests: { a: ['quick', 'race'] },
+    sometimes: Object.fromEntries(
+      ['quick', 'race', 'late'].map((it) => [it, ({ a }: any) => a.context[it] === true]),
+    ),
+  });
+  t.match(search(configOf(YEAR), { seeds: 60 }), { failures: [], unmet: [] });
+  const { unmet } = search(configOf(600_000, { heart: actorOf(heart) }), { first: 100 });
+  t.notMatch(unmet.join(), /'late'/, 'heartbeats do not use up every hundredth seed');
+});
+
+test('requests: a deadline by Date.now() passes without any timer', async (t) => {
+  const on = {
+    issue: { actions: x.assign({ at: () => Date.now() }) },
+    use: { actions: x.assign({ age: ({ context }: any) => Date.now() - context.at }) },
+  };
+  const config = {
+    actors: { a: actorOf({ context: { at: Infinity, age: 0 }, on }) },
+    requests: { a: ['issue', 'use'] },
+    invariant: ({ a }: any) => a.context.age < 30 * 86_400_000 || 'expired',
+  };
+  t.same(search(config, { seeds: 30 }).failures, ['invariant: expired']);
+});
 
 test('requests: the seeds get through a long dialog that any step can cancel', async (t) => {
   const steps = Array.from({ length: 15 }, (_, at) => `s${at}`);

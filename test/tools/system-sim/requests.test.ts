@@ -4,7 +4,7 @@ import { test } from 'tap';
 import { defineSystem, peer, senderOf } from '../../../src/services/system/index.js';
 import { simulate } from '../../../src/tools/sim-api/index.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
-import { actorOf, count, explained, NONE, search, x } from './runs.js';
+import { actorOf, explained, NONE, search, x } from './runs.js';
 
 test('requests: no fault loses or duplicates one, and each has its own sender', async (t) => {
   const senders: string[] = [];
@@ -29,73 +29,6 @@ test('requests: no fault loses or duplicates one, and each has its own sender', 
   t.ok(total > 300);
 });
 
-test('requests: none goes to an actor that is down', async (t) => {
-  const a = actorOf({ on: { ping: { actions: () => {} } } });
-  const system = defineSystem({ actors: { a }, requests: { a: ['ping'] } });
-  const types = new Set<string>();
-  for (let seed = 1; seed <= 40; seed++) {
-    const { trace } = simulate({ scenario: searchScenario(system), seed, isTraced: true });
-    for (const { type } of trace?.events ?? []) types.add(type);
-  }
-  t.ok(types.has('exit') && types.has('deliver'));
-  t.notOk(types.has('drop'));
-});
-
-test("requests: 'times' limits each key, and other requests have no limit", async (t) => {
-  const on = { once: { actions: count('once') }, often: { actions: count('often') } };
-  const members = ({ families }: any): any[] => [...families.a.values()].map((it) => it.context);
-  const config = {
-    families: { a: actorOf({ context: { once: 0, often: 0 }, on }) },
-    requests: { a: { keys: ['A', 'B'], events: [{ send: 'once', times: 2 }, 'often'] } },
-    invariant: (_: any, tools: any) => members(tools).every(({ once }) => once <= 2),
-    sometimes: {
-      all: (_: any, tools: any) =>
-        members(tools).filter(({ once, often }) => once === 2 && often > 10).length === 2,
-    },
-  };
-  t.match(search(config, { seeds: 30 }), { failures: [], unmet: [], unsent: [], isIdle: false });
-});
-
-test('requests: they come milliseconds apart, at a deadline, and after the longest timer', async (t) => {
-  const YEAR = 365 * 86_400_000;
-  const mark = (name: string, isTrue: (context: any) => boolean) => ({
-    actions: x.assign(({ context }: any) => ({
-      [name]: context[name] || isTrue(context),
-      at: performance.now(),
-    })),
-  });
-  const heart = {
-    initial: 'on',
-    states: { on: { after: { 500: { target: 'on', reenter: true } } } },
-  };
-  const configOf = (ms: number, others = {}) => ({
-    actors: {
-      ...others,
-      a: actorOf({
-        context: { at: -99 },
-        initial: 'early',
-        states: {
-          early: {
-            after: { [ms]: 'late' },
-            on: {
-              quick: mark('quick', ({ at }) => performance.now() - at < 3),
-              race: mark('race', () => ms - performance.now() < 10),
-            },
-          },
-          late: { on: { quick: mark('late', () => true) } },
-        },
-      }),
-    },
-    requests: { a: ['quick', 'race'] },
-    sometimes: Object.fromEntries(
-      ['quick', 'race', 'late'].map((it) => [it, ({ a }: any) => a.context[it] === true]),
-    ),
-  });
-  t.match(search(configOf(YEAR), { seeds: 60 }), { failures: [], unmet: [] });
-  const { unmet } = search(configOf(600_000, { heart: actorOf(heart) }), { first: 100 });
-  t.notMatch(unmet.join(), /'late'/, 'heartbeats do not use up every hundredth seed');
-});
-
 test('requests: one creates a member again after its expiry', async (t) => {
   const states = { open: { on: { pay: 'paid' } }, paid: { type: 'final' } };
   const config = {
@@ -108,19 +41,6 @@ test('requests: one creates a member again after its expiry', async (t) => {
     },
   };
   t.same(search(config, { seeds: 20 }).failures, ['invariant: back']);
-});
-
-test('requests: a deadline by Date.now() passes without any timer', async (t) => {
-  const on = {
-    issue: { actions: x.assign({ at: () => Date.now() }) },
-    use: { actions: x.assign({ age: ({ context }: any) => Date.now() - context.at }) },
-  };
-  const config = {
-    actors: { a: actorOf({ context: { at: Infinity, age: 0 }, on }) },
-    requests: { a: ['issue', 'use'] },
-    invariant: ({ a }: any) => a.context.age < 30 * 86_400_000 || 'expired',
-  };
-  t.same(search(config, { seeds: 30 }).failures, ['invariant: expired']);
 });
 
 test("requests: they stop with the faults, so none can make 'eventually' true", async (t) => {

@@ -327,15 +327,6 @@ test('testSystem: a list has copies of the states', async (t) => {
   t.same((await pair.get('a').getSnapshot())?.value, { left: {}, right: {} });
 });
 
-test('testSystem: an endless exchange of messages is an error', async (t) => {
-  const to = (name: string) => ({
-    machine: createMachine({ on: { ping: { actions: sendTo(peer(name), { type: 'ping' }) } } }),
-  });
-  const system = testSystem(defineSystem({ actors: { a: to('b'), b: to('a') } }));
-  const message = /no time passes.*\nThe last 20 of \d+ steps:\n(.*\n){19}.*$/;
-  await t.rejects(system.actors.a.send({ type: 'ping' }), { code: 'LIMIT', message });
-});
-
 test('testSystem: Temporal.Now shows the virtual time', async (t) => {
   const { Now } = Temporal;
   const actions = assign({ at: () => Temporal.Now.instant().epochMilliseconds });

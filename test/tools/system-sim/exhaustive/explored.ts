@@ -65,3 +65,8 @@ export function lease(holdMs: number) {
     faults: { loss: true },
   };
 }
+
+export const chain = (states: any) => ({ initial: Object.keys(states)[0], states });
+export const increment = x.assign({ n: ({ context }: any) => context.n + 1 });
+export const counter = (more = {}) =>
+  actor({ context: { n: 0 }, on: { add: { actions: increment } } }, more);

@@ -1,17 +1,16 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 /** Each test has a system in which a simpler model would give a wrong verdict. */
 import { test } from 'tap';
-import { peer, sender } from '../../../../src/services/system/index.js';
+import { peer } from '../../../../src/services/system/index.js';
 import { models } from '../../../../src/tools/checker/index.js';
 import { x } from '../runs.js';
-import { actor, explored, send } from './explored.js';
+import { actor, chain, explored, send } from './explored.js';
 
 const FAILED = { verdict: 'failed', failure: /^invariant/ };
 const COMPLETE = { verdict: 'complete' };
 const waiter = (more = {}) => {
   return actor({ initial: 'waiting', states: { waiting: { on: { go: 'done' } }, done: {} } }, more);
 };
-const chain = (states: any) => ({ initial: Object.keys(states)[0], states });
 const never =
   (state: string) =>
   ({ a }: any) =>
@@ -142,36 +141,6 @@ test('model: a long random delay replays, also if it repeats', (t) => {
     explored({ actors: { a: { machine } }, invariant: ({ a }: any) => a.context.count < 3 }),
     FAILED,
   );
-  t.end();
-});
-
-test('model: replies that never end, and change no state, do not hang the search', (t) => {
-  const reply = (digit: string) => {
-    return x.sendTo(sender, ({ event }: any) => ({ type: 'count', n: (event.n ?? '') + digit }));
-  };
-  const on = { count: { actions: [reply('0'), reply('1')] } };
-  const actors = { a: actor({ entry: send('b', 'count'), on }), b: actor({ on }) };
-  const faults = { duplicate: true, reorder: true };
-  t.match(explored({ actors, faults }), { verdict: 'inconclusive', reason: /budget/ });
-  t.end();
-});
-
-test('model: eventually runs with real delays, so equal timeouts block each other', (t) => {
-  const node = (other: string, ms: number) => {
-    const backoff = {
-      after: { [ms]: 'trying' },
-      on: { want: { actions: x.sendTo(sender, { type: 'ok' }) } },
-    };
-    const trying = { entry: send(other, 'want'), on: { ok: 'won' }, after: { 50: 'backoff' } };
-    return actor(chain({ backoff, trying, won: {} }));
-  };
-  const eventually = ({ a, b }: any) => a.matches('won') || b.matches('won');
-  const withDelays = (ms: number) => ({
-    actors: { a: node('b', 100), b: node('a', ms) },
-    eventually,
-  });
-  t.match(explored(withDelays(100), { budget: 1 }), { failure: /^eventually.*3000 steps/ });
-  t.notOk(explored(withDelays(170), { boundMax: 1 }).failure);
   t.end();
 });
 

@@ -3,13 +3,10 @@
 import { test } from 'tap';
 import { sender, senderOf } from '../../../../src/services/system/index.js';
 import { x } from '../runs.js';
-import { actor, explored, replayed, send, storyFound } from './explored.js';
+import { actor, counter, explored, increment, replayed, send, storyFound } from './explored.js';
 
 const FAILED = { verdict: 'failed', failure: /^invariant/ };
 const COMPLETE = { verdict: 'complete' };
-const increment = x.assign({ n: ({ context }: any) => context.n + 1 });
-const counter = (more = {}) =>
-  actor({ context: { n: 0 }, on: { add: { actions: increment } } }, more);
 const below =
   (limit: number) =>
   ({ a }: any) =>
@@ -84,20 +81,6 @@ test('requests: eventually must hold without another request', (t) => {
     const verdict = explored({ actors, requests: { a: ['push'] }, eventually, faults });
     t.match(verdict, { failure: /^eventually/ });
   }
-  t.end();
-});
-
-test('requests: duplicates count only if they keep a bound from finishing', (t) => {
-  const states = { 0: { on: { go: '1' } }, 1: { on: { go: '2' } }, 2: { entry: send('a', 'add') } };
-  const b = actor({ initial: '0', states });
-  const config = { requests: { b: ['go'] }, faults: { duplicate: true, reorder: true } };
-  const endless = explored({ ...config, actors: { a: counter(), b } });
-  t.match(endless, { verdict: 'bounded', counted: ['request', 'timeout', 'duplicate'] });
-  t.ok((endless.bound ?? 0) > 6);
-  const idempotent = actor({ on: { add: { actions: x.assign({ isSet: true }) } } });
-  const requests = { b: ['go'], c: ['add'] };
-  const other = explored({ ...config, requests, actors: { a: idempotent, b, c: counter() } });
-  t.same(other.counted, ['request', 'timeout']);
   t.end();
 });
 
