@@ -1,3 +1,4 @@
+/** Checks a history, for the tests that need only the verdict. */
 import {
   checkLinearizable,
   type Model,
