@@ -42,17 +42,12 @@ type TasksContext = Pick<PortContext, 'complete' | 'onStop'> & Partial<PortConte
 interface TasksOptions {
   /** The environment of a user module; default: that of this thread. */
   readonly environment?: JobEnvironment;
-  /** Called if no thread or process can be started. By default it crashes the actor. */
+  /** Called if no thread or process can be started. By default it throws. */
   readonly notStarted?: (message: string) => void;
 }
 
-/** An uncaught exception would also end the other actors of a shared thread. */
-function crash({ thread }: TasksContext, message: string): void {
-  const fail = (): never => {
-    throw new Error(message);
-  };
-  if (thread === undefined) fail();
-  else thread.guard(fail);
+function crash(message: string): never {
+  throw new Error(message);
 }
 
 export class PiscinaTasks implements TasksPort {
@@ -68,9 +63,9 @@ export class PiscinaTasks implements TasksPort {
   #queue: TaskAttempt[] = [];
   #current: Current | undefined;
 
-  constructor(context: TasksContext, { environment, notStarted }: TasksOptions = {}) {
+  constructor(context: TasksContext, { environment, notStarted = crash }: TasksOptions = {}) {
     this.#context = context;
-    this.#notStarted = notStarted ?? ((message) => crash(context, message));
+    this.#notStarted = notStarted;
     this.#pools = { builtin: new AttemptPool(), module: new ProcessPool(environment) };
     context.onStop(() => this.stop());
   }
@@ -105,7 +100,16 @@ export class PiscinaTasks implements TasksPort {
     const timer = this.#watch(attempt, progress);
     const current = { attempt, running, progress, timer, isAborted: false };
     this.#current = current;
-    void running.ended.then((reply) => this.#end(current, reply));
+    running.ended.then((reply) => this.#end(current, reply)).catch((error) => this.#crash(error));
+  }
+
+  /** Crashes only this actor. An unhandled rejection would end all actors of a shared thread. */
+  #crash(error: unknown): void {
+    const { thread } = this.#context;
+    if (thread === undefined) throw error;
+    thread.guard(() => {
+      throw error;
+    });
   }
 
   #end(current: Current, reply: WorkerReply): void {

@@ -138,8 +138,9 @@ class AttemptProcess {
   ): Promise<WorkerReply> {
     const reply = await new Promise<WorkerReply>((settle) => {
       this.#pending = { settle, memory, cells };
-      // A send error can be ignored, because the exit of the process follows.
-      this.#child.send(request, () => {});
+      // A send error can be ignored, because the exit of the process follows. A process that
+      // could not be started may have no `send`.
+      this.#child.send?.(request, () => {});
     });
     if (this.#isKilled) await this.#exited;
     return reply;
