@@ -57,6 +57,8 @@ class Worker {
         return event.type === type && isMeant(event as Extract<AttemptEvent, { type: T }>);
       });
       if (found !== undefined) return found as Extract<AttemptEvent, { type: T }>;
+      const end = this.events.find((event) => event.type !== 'attemptProgress');
+      if (end !== undefined) throw new Error(`expected ${type}, but got ${JSON.stringify(end)}`);
       await new Promise<void>((resolve) => {
         this.#notify = resolve;
       });
