@@ -302,10 +302,11 @@ test('attempts: record by record, a crash names its record, and a skipped one do
   const worker = new Worker(t);
   const job = { skipBadRecords: true, splittable: true };
   const throwsAfterManyPairs = 'for (let i = 0; i < 1e5; i++) emit(i, 1); throw new Error("bad")';
-  for (const act of ['process.exit(1)', BURST, throwsAfterManyPairs, 'for (;;);']) {
+  const hangs = 'for (;;);';
+  for (const act of ['process.exit(1)', BURST, throwsAfterManyPairs, hangs]) {
     const source = `export const splittable = true; export function map(f, c, emit) { if (c.startsWith('sec')) { ${act} } emit(c.trim(), 1) } ${REDUCE}`;
     const attempt = mapAttempt(directory, source, { job });
-    if (act.startsWith('for')) {
+    if (act === hangs) {
       worker.events.length = 0;
       worker.tasks.start(attempt);
       const { record } = await worker.progress((it) => it.record?.offset === 6);
