@@ -43,6 +43,7 @@ export interface Loss extends Figure {
   readonly rivals: readonly [Rival];
   /** The title without a percentile. The worst trial is a subject of its own. */
   readonly subject: string;
+  readonly isPercentile: boolean;
 }
 
 /** The same measurement of Conclave and of a rival. */
@@ -107,8 +108,9 @@ function lossOf(pair: Pair, { name, rows }: BenchmarkReport): Loss {
   const statistic = statisticOf(ours);
   const phrase = subjectOf(ours, name).replace(/^./, (first) => first.toUpperCase());
   const subject = isWorstTrial(ours) ? `${phrase}, worst` : phrase;
-  const title = /^p\d/.test(statistic) ? `${subject}, ${statistic}` : subject;
-  return { title, subject, ours: own, rivals: [{ ...rival, rating }] };
+  const isPercentile = /^p\d/.test(statistic);
+  const title = isPercentile ? `${subject}, ${statistic}` : subject;
+  return { title, subject, isPercentile, ours: own, rivals: [{ ...rival, rating }] };
 }
 
 /**

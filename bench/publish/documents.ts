@@ -111,16 +111,18 @@ export function provenance(results: Results): string {
   return wrap([...sentences, load].join(' '));
 }
 
-/** Lists the losses in all published tables. Each case has its largest loss to each product. */
+/**
+ * Lists the losses in the published tables, except for the overview's short run. Each case has its
+ * largest loss to each product. Percentiles count separately, so that they hide no lost rate.
+ */
 export function publishedLosses(results: Results): Figure[] {
   const all = STEPS.filter(({ name }) => name !== OVERVIEW).flatMap(({ name, setting }) =>
     lossesOf(reportsOf(results, name)).map((loss) => {
       return setting === undefined ? loss : { ...loss, title: `${loss.title}, ${setting}` };
     }),
   );
-  const cases = groupBy(
-    all,
-    ({ subject, rivals }) => subject + rivals[0].label.replace('tuned ', ''),
+  const cases = groupBy(all, ({ subject, isPercentile, rivals }) =>
+    [subject, isPercentile, rivals[0].label.replace('tuned ', '')].join(),
   );
   return cases.map((it) => it.reduce((a, b) => (sizeOf(b) > sizeOf(a) ? b : a)));
 }

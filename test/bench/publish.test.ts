@@ -4,9 +4,9 @@ import { test } from 'tap';
 import type { Row } from '../../bench/framework/benchmark.js';
 import { headlinesOf } from '../../bench/framework/headlines.js';
 import { htmlReport } from '../../bench/framework/html-report.js';
-import { pairsOf } from '../../bench/framework/losses.js';
+import { lossesOf, pairsOf } from '../../bench/framework/losses.js';
 import { formatMedian, summarise } from '../../bench/framework/statistics.js';
-import { type StepResult, withResults } from '../../bench/publish/documents.js';
+import { publishedLosses, type StepResult, withResults } from '../../bench/publish/documents.js';
 import { generatedFiles, loadResults, ROOT } from '../../bench/publish/files.js';
 import { publishedReport } from '../../bench/publish/report.js';
 import { SECONDS_MAX, STEPS } from '../../bench/publish/steps.js';
@@ -53,6 +53,22 @@ test("bench:publish: the report's losses have the slowest failover and its worst
   const [losses] = /<a id="losses">.*?<\/section>/s.exec(publishedReport(loadResults())) ?? [];
   t.match(losses, '<td>Failover 1 s after a short freeze</td>');
   t.match(losses, '<td>Failover 1 s after a short freeze, worst</td>');
+});
+
+test("bench:publish: a larger loss in a percentile does not hide a case's lost rate", async (t) => {
+  const results = loadResults();
+  const listed = publishedLosses(results).filter(({ ours }) => ours.text.endsWith('/s'));
+  const rates = ['cluster', 'server']
+    .flatMap((step) => lossesOf(results.get(step)?.benchmarks ?? []))
+    .filter(({ ours }) => ours.text.endsWith('/s'));
+  t.ok(rates.length > 0);
+  for (const { title, rivals } of rates) {
+    const { label } = rivals[0];
+    const isListed = listed.some(
+      (it) => it.title.startsWith(title) && it.rivals[0]?.label === label,
+    );
+    t.ok(isListed, `${title}, against ${label}`);
+  }
 });
 
 test('bench: a report explains a grey badge, and names a failover that it lacks', async (t) => {
