@@ -5,13 +5,34 @@
  */
 
 /** The newest version that this release supports. A new store starts at this version. */
-export const CLUSTER_VERSION = 7;
+export const CLUSTER_VERSION = 8;
 
 /**
  * The oldest version that a server runs at. A cluster member with older data is raised to this
  * version when it starts.
  */
-export const RUNNING_VERSION_MIN = 6;
+export const RUNNING_VERSION_MIN = 7;
+
+/** Knows the current version of a cluster. */
+export interface ClusterVersionSource {
+  clusterVersion(): number;
+}
+
+/**
+ * Whether code may write and send the formats of version 8. That is false only during a rolling
+ * upgrade from version 7. The answer changes while the process runs, so ask before each write; the
+ * call is cheap. Ask where a log entry is proposed, never where it is applied. Pass as `source`:
+ *
+ * - in an actor, `context.thread`. The actors of a user's system on a cluster also get the
+ *   cluster's version there.
+ * - in a service, on a server or in a remote client, its `StoreAccess`.
+ * - `undefined` if there is no cluster, as in a simulation, which has no `context.thread`.
+ *
+ * Remote clients and workers of the previous release may stay connected at version 8.
+ */
+export function hasClusterVersion8(source: ClusterVersionSource | undefined): boolean {
+  return source === undefined || source.clusterVersion() >= 8;
+}
 
 /** The last version whose snapshots give all shards of a group one clock. */
 export const CLUSTER_VERSION_2 = 2;

@@ -74,7 +74,7 @@ const CHUNK_BYTES = limit('kv.chunkBytes', 64 * 1024, [4, 256]);
 const EXPIRIES_PER_ENTRY = limit('kv.expiriesPerEntry', 1024, [1, 2]);
 const EXPIRIES_PER_COMMAND = 2;
 /** The first cluster version with the command `UNIQUE_VERSIONS`. */
-const UNIQUE_VERSIONS_FROM = 7;
+export const UNIQUE_VERSIONS_FROM = 7;
 
 const DONE = Uint8Array.of(OK);
 const MISSING = Uint8Array.of(NO_KEY);

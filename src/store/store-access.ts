@@ -19,6 +19,8 @@ export interface Notifications {
 export interface StoreAccess
   extends Notifications,
     Pick<Store, 'shards' | 'client' | 'onClose' | 'close'> {
+  /** The version of the formats that may be sent. In a client, its server's latest report. */
+  clusterVersion(): number;
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
   readonly assertCapacity: CapacityCheck;
   /** In a client: the latest shortage, which explains a write that a server has rejected. */
@@ -60,6 +62,7 @@ export function localAccess(store: Store, capacity: CapacityMonitor): StoreAcces
     shards: store.shards,
     isCluster: store.topology.description.cluster !== undefined,
     isOnlyProcess: () => store.topology.description.cluster === undefined,
+    clusterVersion: () => store.replicas.system.clusterVersion,
     assertCapacity: capacity.assert,
     client: () => store.client(),
     onClose: (steps) => store.onClose(steps),

@@ -47,8 +47,8 @@ function emptySnapshotBytes(machine: StateMachine): number {
   return bytes;
 }
 
-test('upgrade: the formats are those of cluster version 7', async (t) => {
-  t.equal(CLUSTER_VERSION, 7);
+test('upgrade: the formats are those of cluster version 8', async (t) => {
+  t.equal(CLUSTER_VERSION, 8);
   t.equal(MESSAGE_KINDS.length, 48, ADVICE);
   const counts = Object.keys(CODES).map((path) => [path, codeCount(path)]);
   t.same(Object.fromEntries(counts), CODES, ADVICE);

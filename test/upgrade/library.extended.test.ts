@@ -88,9 +88,6 @@ test('upgrade: two releases share keys and locks, and skip a lost server', { ski
   await lead(a, 'a');
   await b.clerk().put('key', 'from an old server');
   const entry = await b.clerk().getEntry('key');
-  await a.clerk().put('again', 'deleted');
-  await a.clerk().delete('again');
-  t.equal(await a.clerk().put('again', 'v'), 1, 'a new leader applies the rules of old replicas');
   const [from, dataDir] = [join(t.testdirName, 'backup'), join(t.testdirName, 'restored')];
   await a.backup(from);
   const old = await importPrevious();
@@ -112,14 +109,11 @@ test('upgrade: two releases share keys and locks, and skip a lost server', { ski
   await until(() => log.some((line) => line.startsWith(announcement)));
   t.equal((await b.admin().status()).clusterVersion, CLUSTER_VERSION, 'the other server follows');
 
-  await b.clerk().delete('again');
-
   await refused('old', 'c', /upgraded to version \d+: upgrade this server to release/);
   c = await start('new', 'c');
   await lead(c, 'c');
   t.equal(await c.clerk().get('after'), 'upgrade', 'a skipped server returns once it is upgraded');
   t.strictSame(await c.clerk().getEntry('key'), entry, 'with the same revisions');
-  t.equal(await c.clerk().put('again', 'v'), 2, 'and with the versions of deleted keys');
 });
 
 test('upgrade: a state machine with an import upgrades one server at a time', {

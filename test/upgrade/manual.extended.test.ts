@@ -19,73 +19,7 @@ interface Edit {
   readonly to: string;
 }
 
-const OPERATING = 'docs/operating/actors.md';
-const STORAGE = 'needs `dataDir` or `memory: true`';
-const EDITS: readonly Edit[] = [
-  {
-    step: STORAGE,
-    page: 'docs/guides/frameworks.md',
-    from: 'startStore()',
-    to: 'startStore({ memory: true })',
-  },
-  {
-    step: STORAGE,
-    page: 'docs/guides/recipes.md',
-    from: 'startStore()',
-    to: 'startStore({ memory: true })',
-  },
-  {
-    step: STORAGE,
-    page: 'docs/operating/backup.md',
-    from: 'startStore()',
-    to: 'startStore({ memory: true })',
-  },
-  {
-    step: STORAGE,
-    page: 'docs/guides/store.md',
-    from: 'startStore({ groups',
-    to: 'startStore({ memory: true, groups',
-  },
-  {
-    step: STORAGE,
-    page: 'docs/guides/durable.md',
-    from: '{ machines: { account },',
-    to: '{ memory: true, machines: { account },',
-  },
-  {
-    step: STORAGE,
-    page: 'docs/operating/monitoring.md',
-    from: 'startStore({ tele',
-    to: 'startStore({ memory: true, tele',
-  },
-  {
-    step: STORAGE,
-    page: 'docs/operating/run.md',
-    from: 'startServer({ port: 0 }',
-    to: 'startServer({ memory: true, port: 0 }',
-  },
-  {
-    step: STORAGE,
-    page: 'docs/reference/actor-runtime.md',
-    from: "start({ server: 'bank',",
-    to: "start({ memory: true, server: 'bank',",
-  },
-  {
-    step: 'let the promise reject a bad response',
-    page: OPERATING,
-    from: '{ body: { id: 7 } } : {}',
-    to: '{ body: { id: 7 } } : Promise.reject(new TypeError())',
-  },
-  { step: 'stores the outcome and fails', page: OPERATING, from: '6 { total', to: '1 { total' },
-  {
-    step: 'To list the occupied states',
-    page: OPERATING,
-    from: 'await orders.count());',
-    to: `await orders.count().then((it) => {
-      return { ...it, states: Object.fromEntries(Object.entries(it.states).filter(([, n]) => n > 0)) };
-    }));`,
-  },
-];
+const EDITS: readonly Edit[] = [];
 
 const PAGE = /^(README|examples\/README|docs\/(start|guides|operating|reference)\/.+)\.md$/;
 

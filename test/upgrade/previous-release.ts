@@ -7,7 +7,7 @@ import type * as Conclave from '../../src/entry/lazy.js';
 import { ROOT, TSC } from '../suites.js';
 
 /** A clone may have no tags, so the tests name the release's last commit. */
-export const PREVIOUS = { version: '0.9.0', commit: '7f2f91f6', clusterVersion: 6 };
+export const PREVIOUS = { version: '0.10.0', commit: '5f4126ce', clusterVersion: 7 };
 
 /** It is inside the project, so that the release finds our `node_modules`. */
 const FOLDER = join(ROOT, 'dist', 'releases', PREVIOUS.commit);

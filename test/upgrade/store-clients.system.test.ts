@@ -29,20 +29,3 @@ for (const older of ['server', 'client']) {
     t.equal(await server.clerk().get('{k}a'), 'v');
   });
 }
-
-test('upgrade: a previous log keeps its versions, and later ones are unique', {
-  skip,
-}, async (t) => {
-  const options = { dataDir: t.testdir(), replicas: 1, maxRaftState: -1 };
-  await using old = await (await importPrevious()).startStore(options);
-  await old.clerk().put('k', 'deleted');
-  await old.clerk().delete('k');
-  await old.clerk().putIf('k', 'first', 0);
-  t.same(await old.clerk().putIf('k', 'second', 1), { ok: true, version: 2 });
-  await old.close();
-  await using store = await current.startStore(options);
-  const clerk = store.clerk();
-  t.same(await clerk.getVersioned('k'), { value: 'second', version: 2 });
-  await clerk.delete('k');
-  t.equal(await clerk.put('k', 'new'), 3);
-});

@@ -34,6 +34,8 @@ export interface ThreadBoot {
   readonly thread: number;
   readonly control: MessagePort;
   readonly directory: SharedArrayBuffer;
+  /** See `Directory.versionCell`. */
+  readonly versionCell: Int32Array;
   readonly links: SharedArrayBuffer;
   readonly flags: SharedArrayBuffer;
   readonly clock: SharedClock;

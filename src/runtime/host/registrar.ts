@@ -21,6 +21,8 @@ const FORGOTTEN_MAX = 16_384;
 export interface RegistrarOptions {
   /** Default `NAMES_MAX_DEFAULT`. */
   readonly capacity?: number;
+  /** See `Directory.versionCell`. Default: a new cell. */
+  readonly versionCell?: Int32Array | undefined;
   /** Called when a name has received an id. */
   readonly onAdded?: (name: Address) => void;
   /** Called before a name loses its id. All state about that name must be discarded. */
@@ -38,7 +40,7 @@ export class Registrar extends Directory {
   #otherIncarnationsMax = 0;
 
   constructor(options: RegistrarOptions) {
-    super(directoryBuffer(options.capacity ?? NAMES_MAX_DEFAULT));
+    super(directoryBuffer(options.capacity ?? NAMES_MAX_DEFAULT), options.versionCell);
     this.#options = options;
   }
 

@@ -98,6 +98,13 @@ export interface ActorSystemOptions {
    */
   readonly untraced?: Untraced;
   /**
+   * The `versionCell` of the system that stores this system's data. Both then always have the same
+   * cluster version. This system must have no `dataDir` and no `server`.
+   *
+   * @internal
+   */
+  readonly versionCell?: Int32Array;
+  /**
    * Called with the absolute path of the locked data directory, before its version rises and before
    * any peer connects. It throws to refuse the start.
    *

@@ -76,7 +76,7 @@ class ThreadMain {
     this.#load = load;
     joinProcessClock(boot.clock, () => this.#post({ type: 'clockWanted' }));
     const { now } = new SystemClock(boot.epochMicros);
-    const directory = new Directory(boot.directory);
+    const directory = new Directory(boot.directory, boot.versionCell);
     const flags = new Int32Array(boot.flags);
     const links = new LinkTable(boot.links, directory.capacity);
     const isShared = boot.setups.length === 0;

@@ -25,9 +25,7 @@ const CAPACITY = 2;
 const HOME = 3;
 /** Two words, read as one: the `ClusterClock` as `epochMs << 16 | errorMs`, or a constant below. */
 const CLOCK = 4;
-/** The cluster version, or 0 for this release's. */
-const CLUSTER = 6;
-const HEADER_WORDS = 8;
+const HEADER_WORDS = 6;
 const CLOCK_ALONE = 0n;
 const CLOCK_UNKNOWN = 0xffffn;
 /** After the header come three arrays by slot (id, thread, incarnation), and then the names. */
@@ -57,6 +55,8 @@ export class Directory {
   readonly capacity: number;
   /** The counters at the end of the buffer. Unlike the table, every thread writes them. */
   readonly posts: PostCounts;
+  /** One shared word with the cluster version, or 0 for this release's. */
+  readonly versionCell: Int32Array;
   protected readonly words: Int32Array;
   readonly #clockWord: BigInt64Array;
   #clock: { readonly word: bigint; readonly value: ClusterClock } | undefined;
@@ -77,8 +77,12 @@ export class Directory {
     return 4 * (HEADER_WORDS + capacity * (ROWS + NAME_WORDS) + PostCounts.WORDS);
   }
 
-  constructor(buffer: SharedArrayBuffer) {
+  constructor(
+    buffer: SharedArrayBuffer,
+    versionCell: Int32Array = new Int32Array(new SharedArrayBuffer(4)),
+  ) {
     this.buffer = buffer;
+    this.versionCell = versionCell;
     this.words = new Int32Array(buffer);
     this.posts = new PostCounts(this.words.subarray(-PostCounts.WORDS));
     this.#clockWord = new BigInt64Array(buffer, 4 * CLOCK, 1);
@@ -123,7 +127,7 @@ export class Directory {
 
   /** The version of the formats that actors may write and send. */
   clusterVersion(): number {
-    return Atomics.load(this.words, CLUSTER) || CLUSTER_VERSION;
+    return Atomics.load(this.versionCell, 0) || CLUSTER_VERSION;
   }
 
   /** The id of this server's own name, or undefined if it has none. */
@@ -188,7 +192,7 @@ export class Directory {
 
   /** Main thread only. */
   setClusterVersion(version: number): void {
-    Atomics.store(this.words, CLUSTER, version);
+    Atomics.store(this.versionCell, 0, version);
   }
 
   /** Main thread only. */

@@ -158,6 +158,7 @@ export class ActorSystem {
     const now = () => this.#clock.now();
     this.#directory = new Registrar({
       ...(options.namesMax !== undefined && { capacity: options.namesMax }),
+      versionCell: options.versionCell,
       onAdded: (name) => this.network.added(name),
       onForgotten: (name) => this.network.forgotten(name),
     });
@@ -215,6 +216,15 @@ export class ActorSystem {
   }
 
   /**
+   * See `ActorSystemOptions.versionCell`.
+   *
+   * @internal
+   */
+  get versionCell(): Int32Array {
+    return this.#directory.versionCell;
+  }
+
+  /**
    * The version of the data directory. It rises before `clusterVersion` does, on this server and on
    * each peer that is connected to it.
    *
@@ -233,7 +243,7 @@ export class ActorSystem {
     this.#data?.finishRaise();
   }
 
-  /** Whether the formats of this release may be used. Once true, it stays true. */
+  /** Whether the cluster has this release's newest version. Once true, it stays true. */
   get isUpgraded(): boolean {
     return this.clusterVersion === CLUSTER_VERSION;
   }
@@ -558,6 +568,7 @@ export class ActorSystem {
       pool: this.#pool,
       shared: {
         directory: this.#directory.buffer,
+        versionCell: this.versionCell,
         links: this.#links,
         epochMicros: this.epochMicros,
         seed: this.#seed,

@@ -28,6 +28,7 @@ export const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   eventObserver: 0,
   storesRequests: 0,
   untraced: 0,
+  versionCell: 0,
   checkDataDir: 0,
   signal: 0,
 };

@@ -103,6 +103,10 @@ export class RemoteStore implements StoreAccess {
     return this.#connector.welcome.sessionTtlMicros;
   }
 
+  clusterVersion(): number {
+    return this.#status.clusterVersion;
+  }
+
   readonly assertCapacity: CapacityCheck = (shardOf): void => {
     for (const { code, message } of this.#status.shortages) throw new ConclaveError(code, message);
     if (shardOf === undefined) return;

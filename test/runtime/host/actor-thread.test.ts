@@ -57,6 +57,7 @@ class PlayedPool {
 function makeThread(pool: PlayedPool): ActorThread {
   const shared = {
     directory: new SharedArrayBuffer(4),
+    versionCell: new Int32Array(1),
     links: new SharedArrayBuffer(4),
     epochMicros: 0,
     seed: '1',

@@ -12,7 +12,7 @@ import { unpackReleased } from './released-data.js';
 file.setTimeout(0);
 
 const root = file.testdir();
-for (const release of ['0.3.0', '0.4.0', '0.8.0']) unpackReleased(root, `rare-${release}`);
+for (const release of ['0.3.0', '0.4.0', '0.8.0', '0.9.0']) unpackReleased(root, `rare-${release}`);
 
 // Cluster version 3 has no limit for appends.
 test('0.3.0: a value beyond the size limit is restored whole', async (t) => {
@@ -92,3 +92,13 @@ for (const { name, fsyncs, counts } of DOWNGRADED) {
     });
   }
 }
+
+// The log has no snapshot. It deletes a key, creates it again, and updates it at version 1.
+test('0.9.0: a log keeps its repeated versions, and later ones are unique', async (t) => {
+  const dataDir = join(root, 'repeated-version-data');
+  await using store = await startStore({ dataDir, replicas: 1, maxRaftState: -1 });
+  const clerk = store.clerk();
+  t.same(await clerk.getVersioned('k'), { value: 'second', version: 2 });
+  await clerk.delete('k');
+  t.equal(await clerk.put('k', 'new'), 3);
+});

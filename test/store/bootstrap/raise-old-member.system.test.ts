@@ -1,4 +1,4 @@
-/** A member below cluster version 6 is raised at its start, but never while an old peer runs. */
+/** A member below cluster version 7 is raised at its start, but never while an old peer runs. */
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';

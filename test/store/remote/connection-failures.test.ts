@@ -1,5 +1,6 @@
 /** The cases that the simulator's servers never cause: refusals, other clusters and takeovers. */
 import { test } from 'tap';
+import { hasClusterVersion8 } from '../../../actors/cluster-version.js';
 import { encodeResults } from '../../../actors/rsm/wire.js';
 import { CLIENT, HELLO } from '../../../src/runtime/gateway/frames.js';
 import { nextTurn } from '../../../src/runtime/support/timers.js';
@@ -42,10 +43,13 @@ test('remote store: a failed connection is final only if another attempt cannot 
   }
 });
 
-test('remote store: it accepts cluster version 6, and reconnects to no older one', async (t) => {
-  const servers = new ScriptedServers({ a: welcome({ clusterVersion: 6 }) });
+test('remote store: it accepts cluster version 7, and reconnects to no older one', async (t) => {
+  const servers = new ScriptedServers({ a: welcome({ clusterVersion: 7 }) });
   t.equal(await servers.connect(), undefined);
-  servers.restart({ a: welcome({ clusterVersion: 5 }) });
+  t.notOk(hasClusterVersion8(servers.store));
+  servers.restart({ a: welcome({ clusterVersion: 8 }) });
+  t.ok(hasClusterVersion8(servers.store));
+  servers.restart({ a: welcome({ clusterVersion: 6 }) });
   t.same([servers.store.isConnected, servers.warnings], [false, ['REFUSED']]);
 });
 

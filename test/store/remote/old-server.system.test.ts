@@ -12,7 +12,7 @@ import { conclaveHere } from '../../tools/cli/in-process.js';
 import { machines } from './orders.js';
 import { WELCOME } from './scripted-servers.js';
 
-const REASON = /cluster version 3, and this client needs version 6 or later: stop all servers/;
+const REASON = /cluster version 3, and this client needs version 7 or later: stop all servers/;
 const REFUSED = { code: 'REFUSED', message: REASON };
 
 /** Starts a server of cluster version 3, whose status lacks most fields. Returns its port. */

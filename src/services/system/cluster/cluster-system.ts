@@ -60,7 +60,12 @@ export class ClusterSystem {
     this.#parts = parts;
     this.#name = store.replicas.layout.server as string;
     this.#backups = new Backups(dataDir, (path, limits) => {
-      return writeBackup(path, () => this.#readRows(limits), limits.signal);
+      const read = async () => {
+        const rows = await this.#readRows(limits);
+        // The version may rise during the read, so the one from before could be too low.
+        return { rows, clusterVersion: store.replicas.system.storedVersion };
+      };
+      return writeBackup(path, read, limits.signal);
     });
   }
 
@@ -114,10 +119,13 @@ export class ClusterSystem {
       {
         ...ports,
         loadDrivers: (done) => {
-          ThreadDrivers.load(this.#parts).then((drivers) => {
-            this.#drivers = drivers;
-            done(drivers);
-          }, done);
+          ThreadDrivers.load(this.#parts, this.#store.replicas.system.versionCell).then(
+            (drivers) => {
+              this.#drivers = drivers;
+              done(drivers);
+            },
+            done,
+          );
         },
         report: (event) => this.#report(event),
       },

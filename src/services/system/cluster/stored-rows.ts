@@ -1,7 +1,6 @@
 /** Checks the rows of a table against a module, and converts them from and to a data directory. */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLUSTER_VERSION } from '../../../../actors/cluster-version.js';
 import { concatenate } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
 import { snapshotHeadAt } from '../../../../actors/rsm/replicated.js';
@@ -192,15 +191,15 @@ async function* backupOf(rows: TableRows): AsyncGenerator<Uint8Array> {
   yield* encoder.end();
 }
 
-/** Writes the rows as the backup of a single server. */
+/** Writes the rows as the backup of a single server. The backup has the version of the rows. */
 export async function writeBackup(
   path: string,
-  read: () => Promise<TableRows>,
+  read: () => Promise<{ rows: TableRows; clusterVersion: number }>,
   signal: AbortSignal,
 ): Promise<SystemBackup> {
   assertUnused(path);
   const createdAt = new Date(unixMs()).toISOString();
-  const rows = await read();
+  const { rows, clusterVersion } = await read();
   const writer = new BackupWriter(path);
   try {
     await writer.begin();
@@ -211,7 +210,7 @@ export async function writeBackup(
         return nextBatch(records);
       });
     }
-    await writer.finish({ version: CLUSTER_VERSION, createdAt }, signal);
+    await writer.finish({ version: clusterVersion, createdAt }, signal);
     return { path, createdAt, sizeBytes: writer.sizeBytes, pausedMs: 0 };
   } catch (error) {
     await writer.discard();

@@ -59,11 +59,14 @@ export class ThreadDrivers implements Drivers {
   #heldWrites: (() => void)[] | undefined;
   #epoch: (Omit<DriverEpoch, 'rows'> & { readonly probation: Probation }) | undefined;
 
-  /** Rejects with `ACTOR_FAILED`, or with `USAGE` if the module was edited since the start. */
-  static async load(parts: ModuleParts): Promise<ThreadDrivers> {
+  /**
+   * `versionCell` is that of the store's actor system. Rejects with `ACTOR_FAILED`, or with `USAGE`
+   * if the module was edited since the start.
+   */
+  static async load(parts: ModuleParts, versionCell: Int32Array): Promise<ThreadDrivers> {
     const drivers = new ThreadDrivers(parts);
     await assertUnchanged(parts);
-    await drivers.#open();
+    await drivers.#open(versionCell);
     try {
       await Promise.race([drivers.#loaded.promise, drivers.#booted]);
       await assertUnchanged(parts);
@@ -172,7 +175,7 @@ export class ThreadDrivers implements Drivers {
     void this.opened.application.calls.close({ drainMs: 0, finishPromises: false }).then(done);
   }
 
-  async #open(): Promise<void> {
+  async #open(versionCell: Int32Array): Promise<void> {
     const { definition, hash, options } = this.#parts;
     const { network, onEvent } = options;
     const placements = place(definition, options, (driver) => ({
@@ -185,6 +188,7 @@ export class ThreadDrivers implements Drivers {
     const systemOptions = {
       ...(network && { network }),
       ...(onEvent && { onEvent }),
+      versionCell,
       eventObserver: (event: SystemEvent) => this.#onEvent(event),
     };
     this.opened = await openThreads({ definition, placements, options, systemOptions });

@@ -1,5 +1,4 @@
 /** Injected bugs for the `entries` scenario. Each changes one production class or request. */
-import { RUNNING_VERSION_MIN } from '../../../../actors/cluster-version.js';
 import { concatenate } from '../../../../actors/codec/bytes.js';
 import { decode, encode } from '../../../../actors/codec/schema.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
@@ -24,7 +23,11 @@ import {
   PAGE,
   type Page,
 } from '../../../../actors/kv/entry-commands.js';
-import { KvMachine, type KvMachineOptions } from '../../../../actors/kv/kv-machine.js';
+import {
+  KvMachine,
+  type KvMachineOptions,
+  UNIQUE_VERSIONS_FROM,
+} from '../../../../actors/kv/kv-machine.js';
 import type { ApplyContext, ReadContext } from '../../../../actors/rsm/state-machine.js';
 import type { PageCallback } from '../../../services/kv/entries/query.js';
 import { ShardFeeds } from '../../../services/kv/entries/shard-feeds.js';
@@ -118,7 +121,7 @@ export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
     caughtBy: ['S122'],
     machine: class extends KvMachine {
       override upgradeCommands(): readonly Uint8Array[] {
-        return super.upgradeCommands(RUNNING_VERSION_MIN);
+        return super.upgradeCommands(UNIQUE_VERSIONS_FROM - 1);
       }
     },
   },
