@@ -5,6 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { ApplyContext } from '../../../actors/rsm/state-machine.js';
+import type { FillBytes, GlobalSource } from '../../runtime/globals/wrappers.js';
 import { Prng } from '../../runtime/random/prng.js';
 
 export const SEED_BYTES = 16;
@@ -18,17 +19,10 @@ const BLOCK_BYTES = 64;
 /** The number of the block that seeds `Math.random`. The blocks of `crypto` count from 0. */
 const MATH_BLOCK = -1;
 
-const applying: { values: EntryValues | undefined } = { values: undefined };
-
-/** The values of the operation that this thread is applying now, if there is one. */
-export function currentValues(): EntryValues | undefined {
-  return applying.values;
-}
-
-export class EntryValues {
+export class EntryValues implements GlobalSource {
   /** The secret that makes the random values unpredictable. Absent before cluster version 7. */
   readonly seed: Uint8Array | undefined;
-  readonly offsetMicros: number;
+  readonly #offsetMicros: number;
   readonly #timeMicros: number;
   readonly #index: number;
   readonly #position: number;
@@ -39,32 +33,26 @@ export class EntryValues {
   /** `position` counts the earlier operations of the same entry. */
   constructor(seed: Uint8Array | undefined, context: ApplyContext, position: number) {
     this.seed = seed;
-    this.offsetMicros = context.offsetMicros ?? 0;
+    this.#offsetMicros = context.offsetMicros ?? 0;
     this.#timeMicros = context.timeMicros;
     this.#index = context.index;
     this.#position = position;
   }
 
-  /** Calls `apply`, during which `currentValues` returns these values. */
-  during<T>(apply: () => T): T {
-    applying.values = this;
-    try {
-      return apply();
-    } finally {
-      applying.values = undefined;
-    }
-  }
-
   /** Reads log time, which serves as the monotonic clock. */
-  logMicros(): number {
+  elapsedMicros(): number {
     return this.#timeMicros + Math.max(0, ++this.#readings - STEADY_READINGS);
   }
 
   unixMs(): number {
-    return Math.floor((this.logMicros() + this.offsetMicros) / 1000);
+    return Math.floor((this.elapsedMicros() + this.#offsetMicros) / 1000);
   }
 
-  /** Like `Math.random`. Its results reveal nothing about the bytes of `fill`. */
+  timeOriginMs(): number {
+    return this.#offsetMicros / 1000;
+  }
+
+  /** Like `Math.random`. Its results reveal nothing about the bytes of `crypto`. */
   random(): number {
     if (this.#prng === undefined) {
       const block = this.#block(MATH_BLOCK);
@@ -74,8 +62,19 @@ export class EntryValues {
     return ((this.#prng.uint32() >>> 11) * 2 ** 32 + this.#prng.uint32()) / 2 ** 53;
   }
 
+  /** Without a seed, a client could compute the values, so `crypto` stays real. */
+  randomBytes(): FillBytes | undefined {
+    return this.seed && ((bytes) => this.#fill(bytes));
+  }
+
+  /** An entry without a seed may be an acknowledged one of an earlier release. */
+  keyRefusal(): string | undefined {
+    const remedy = 'generate the key before submit(), and pass it in the operation';
+    return this.seed && `would give each replica another key; ${remedy}`;
+  }
+
   /** Overwrites `bytes` with cryptographically strong values. */
-  fill(bytes: Uint8Array): void {
+  #fill(bytes: Uint8Array): void {
     for (let at = 0; at < bytes.length; at += BLOCK_BYTES) {
       bytes.set(this.#block(this.#blocks++).subarray(0, bytes.length - at), at);
     }

@@ -4,6 +4,7 @@
  * precede it, and a snapshot need not contain it.
  */
 import type { ApplyContext } from '../../../actors/rsm/state-machine.js';
+import { withSource } from '../../runtime/globals/sources.js';
 import { STRUCTURED } from '../../runtime/structured/structured-format.js';
 import { EntryValues, SEED_BYTES } from './entry-values.js';
 import { PlainMachine } from './plain-machine.js';
@@ -24,6 +25,6 @@ export class SeededMachine extends PlainMachine {
     const seedEnd = isSeeded ? SEEDED.length + SEED_BYTES : 0;
     const seed = isSeeded ? command.subarray(SEEDED.length, seedEnd) : undefined;
     const values = new EntryValues(seed, context, this.#position);
-    return values.during(() => super.apply(command.subarray(seedEnd), context));
+    return withSource(values, () => super.apply(command.subarray(seedEnd), context));
   }
 }

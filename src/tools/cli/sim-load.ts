@@ -2,7 +2,6 @@
 import { relative } from 'node:path';
 import { framesOf, isConclave, isLibrary } from '../../runtime/loader/frames.js';
 import { loadModule } from '../../runtime/loader/load.js';
-import { redirectBuiltIns } from '../../runtime/support/node-globals.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { type LoadInput, loadSimulated } from '../system-sim/clock.js';
 import type { LoadReads } from '../system-sim/exhaustive/exploration.js';
@@ -14,7 +13,6 @@ const STACK_FRAMES = 30;
 
 /** A thread runs a module only once, so only the first call for a URL can return any `reads`. */
 export async function loadSystem(url: string): Promise<{ module: UserModule; reads: LoadReads }> {
-  redirectBuiltIns();
   const reads: Partial<Record<LoadInput, string>> = {};
   const onRead = (input: LoadInput): void => {
     const place = reads[input] ?? placeOfCaller();

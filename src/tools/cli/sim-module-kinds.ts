@@ -8,7 +8,6 @@ import { checkOptions, isNear, type NamesOf } from '../../runtime/support/misspe
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
 import type { Machines } from '../../services/durable/options.js';
-import { wrapGlobals } from '../../services/replicated/entry-globals.js';
 import { stateMachineOf } from '../../services/replicated/plain-machine.js';
 import { durableScenario, WORKFLOW_FIELDS } from '../durable-sim/scenario.js';
 import type { Workflow } from '../durable-sim/workflow.js';
@@ -40,7 +39,6 @@ const SCENARIO_FIELDS: NamesOf<Scenario> = {
 
 export async function scenarioOfModule(module: UserModule, url: string): Promise<Scenario> {
   if (!isStateMachine(module)) return workflowOrScenario(module);
-  wrapGlobals();
   refuseMisspeltExports(module, MACHINE_EXPORTS);
   const file = fileURLToPath(url);
   const copy = await copierOf(file, module);

@@ -3,11 +3,11 @@
 import { relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { getOrAdd } from '../../../actors/get-or-add.js';
+import { wrapGlobals } from '../../runtime/globals/sources.js';
 import { firstUserFrame } from '../../runtime/loader/frames.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { flushOutput, redirectOutput } from '../../runtime/loader/thread-output.js';
 import { nextTurn } from '../../runtime/support/timers.js';
-import { wrapGlobals } from '../../services/replicated/entry-globals.js';
 import { requireSystem, systemOf } from '../../services/system/load.js';
 import type { Scenario } from '../sim/index.js';
 import { defaultNodesOf } from '../sim/prepared-run.js';
@@ -21,6 +21,7 @@ import { installSandbox } from './sim-sandbox.js';
 import { type SystemSearch, searchOf } from './sim-system.js';
 
 redirectOutput();
+wrapGlobals();
 installSandbox(onForbiddenIo);
 
 /** The exhaustive search reports its progress at most this often, apart from each new bound. */
@@ -50,9 +51,7 @@ export async function inspect(url: string): Promise<Inspection> {
 }
 
 async function loadScenario(url: string, path?: string): Promise<Scenario> {
-  // Only a state machine needs the wrappers, but its packages may keep the functions as they load.
-  const unwrap = wrapGlobals();
-  const module = await loadModule(url).finally(unwrap);
+  const module = await loadModule(url);
   const system = systemOf(module);
   if (system !== undefined && path !== undefined) {
     const { pathScenario } = await import('../system-sim/exhaustive/replay.js');

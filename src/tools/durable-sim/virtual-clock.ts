@@ -2,12 +2,13 @@
  * The time that simulated machines and shards see. It follows the simulator's time, and also skips
  * the periods in which only heartbeats would happen.
  */
+
+import { simulatedSource, withSource } from '../../runtime/globals/sources.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import {
   type ActionInterceptor,
   withActionInterceptor,
 } from '../../runtime/xstate/plain-action.js';
-import { fakeGlobals } from '../replicated-sim/fake-globals.js';
 import type { Simulation } from '../sim/simulation.js';
 import { inSandbox } from '../sim/user-steps.js';
 
@@ -27,15 +28,21 @@ export class VirtualClock {
   readonly #alarms = new Set<Alarm>();
   /** Returns a number from 0 up to 1. */
   readonly random: () => number;
-  /** Runs user code with the virtual `Date`, a seeded `Math.random` and the actions' stubs. */
+  /** Runs user code with the virtual clocks, seeded randomness and the actions' stubs. */
   readonly enter: <T>(run: () => T) => T;
 
   constructor(sim: Simulation, random: Prng, actions: ActionInterceptor) {
     this.#sim = sim;
     this.random = () => random.uint32() / 2 ** 32;
-    const withGlobals = fakeGlobals(() => Math.floor(this.nowMicros / 1000), this.random);
+    const bytes = sim.stream('crypto');
+    const source = simulatedSource({
+      startMs: START_MICROS / 1000,
+      elapsedMicros: () => this.nowMicros - START_MICROS,
+      numbers: () => random,
+      bytes: () => bytes,
+    });
     this.enter = (run) => {
-      return withActionInterceptor(actions, () => inSandbox(STEP, () => withGlobals(run)));
+      return withActionInterceptor(actions, () => inSandbox(STEP, () => withSource(source, run)));
     };
   }
 

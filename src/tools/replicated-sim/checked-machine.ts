@@ -6,14 +6,14 @@
  */
 import { decode, encode } from '../../../actors/codec/positional.js';
 import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rsm/state-machine.js';
-import { Prng } from '../../runtime/random/prng.js';
+import { simulatedSource, withSource } from '../../runtime/globals/sources.js';
+import { Prng, stream } from '../../runtime/random/prng.js';
 import { decodeStructured } from '../../runtime/structured/structured.js';
 import { messageOf } from '../../runtime/support/errors.js';
-import { currentValues, EntryValues } from '../../services/replicated/entry-values.js';
+import { EntryValues } from '../../services/replicated/entry-values.js';
 import { PlainMachine, type UserStateMachine } from '../../services/replicated/plain-machine.js';
 import type { Simulation } from '../sim/simulation.js';
 import { inSandbox } from '../sim/user-steps.js';
-import { fakeGlobals } from './fake-globals.js';
 import { changesOf, failedCondition } from './fingerprint.js';
 import type { TimeZone } from './time-zone.js';
 import { difference, show, showState } from './values.js';
@@ -75,12 +75,15 @@ export class CheckedMachine implements StateMachine {
     this.#node = node;
     this.#randomKey = random.uint32();
     this.#random.seek(this.#randomKey, 1, 0);
-    const startMs = START_MS + Math.floor((random.uint32() / 2 ** 32) * CLOCK_OFFSET_MS_MAX);
-    this.#enter = fakeGlobals(
-      () => currentValues()?.unixMs() ?? startMs + Math.floor(run.sim.now / 1000),
-      () => currentValues()?.random() ?? this.#random.uint32() / 2 ** 32,
-      run.zoneOf(node),
-    );
+    const offsetMs = Math.floor((random.uint32() / 2 ** 32) * CLOCK_OFFSET_MS_MAX);
+    const bytes = stream(this.#randomKey, 'bytes');
+    const source = simulatedSource({
+      startMs: START_MS,
+      elapsedMicros: () => 1000 * offsetMs + run.sim.now,
+      numbers: () => this.#random,
+      bytes: () => bytes,
+    });
+    this.#enter = (work) => withSource(source, () => run.zoneOf(node).during(work));
     const { machine, invariant } = this.#enter(() => instantiate(run.load()));
     this.#machine = machine;
     this.#invariant = invariant;
@@ -161,7 +164,7 @@ export class CheckedMachine implements StateMachine {
     const run = () => inSandbox({ what: `${method}()` }, call);
     // The client makes one call at a time, so each operation is the first of its entry.
     const reply =
-      method === 'apply' ? new EntryValues(this.#run.seed, context, 0).during(run) : run();
+      method === 'apply' ? withSource(new EntryValues(this.#run.seed, context, 0), run) : run();
     const [isDone, value] = decodeStructured(new Uint8Array(reply)) as [boolean, unknown];
     return { result: isDone ? value : { thrown: value }, state: stateOf(machine) };
   }

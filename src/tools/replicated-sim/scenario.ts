@@ -4,6 +4,7 @@ import { encode } from '../../../actors/codec/positional.js';
 import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
+import { simulatedSource, withSource } from '../../runtime/globals/sources.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
 import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
 import { usage } from '../../runtime/support/errors.js';
@@ -22,7 +23,6 @@ import {
   type SharedRun,
   START_MS,
 } from './checked-machine.js';
-import { fakeGlobals } from './fake-globals.js';
 import { TimeZone } from './time-zone.js';
 import { show } from './values.js';
 
@@ -142,11 +142,13 @@ function start(
 
 /** Returns the operations, each followed by a read if the machine has that method. */
 function callsOf(load: () => MachineModule, random: Prng): Call[] {
-  const enter = fakeGlobals(
-    () => START_MS,
-    () => random.uint32() / 2 ** 32,
-    WORKLOAD_ZONE,
-  );
+  const source = simulatedSource({
+    startMs: START_MS,
+    elapsedMicros: () => 0,
+    numbers: () => random,
+    bytes: () => random,
+  });
+  const enter = <T>(run: () => T): T => withSource(source, () => WORKLOAD_ZONE.during(run));
   const { create, operations, questions } = enter(load);
   const canRead = create().read !== undefined;
   const asked = questions && enter(() => generate('questions', questions, random));

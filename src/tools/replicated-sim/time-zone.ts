@@ -1,10 +1,12 @@
 /**
- * Emulates a local time zone for `Date` and `Intl.DateTimeFormat`. Setting `process.env.TZ` cannot
- * do that, because it affects the whole process and has no effect from a worker thread.
+ * Emulates a local time zone for `Date`, `Temporal.Now` and `Intl.DateTimeFormat`. Setting
+ * `process.env.TZ` cannot do that, because it affects the whole process and has no effect from a
+ * worker thread.
  *
  * A "wall time" is a local date and time, encoded in milliseconds as if it were UTC.
  */
 import { getOrAdd } from '../../../actors/get-or-add.js';
+import { Patches } from '../../runtime/globals/patches.js';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
@@ -36,14 +38,16 @@ export class TimeZone {
   /** An IANA name, such as `Europe/Berlin`. */
   readonly name: string;
   /** Replacements for the methods of `Date.prototype` that use the local zone. */
-  readonly dateMethods: Record<string, unknown> = {};
-  readonly DateTimeFormat = new Proxy(RealFormat, {
+  readonly #dateMethods: Record<string, unknown> = {};
+  readonly #DateTimeFormat = new Proxy(RealFormat, {
     get: (real, name) => (name === ZONE_NAME ? this.name : Reflect.get(real, name)),
     apply: (real, _, [locales, options]) => localFormat(real(locales, options), locales, options),
     construct: (real, [locales, options], target) => {
       return localFormat(Reflect.construct(real, [locales, options], target), locales, options);
     },
   });
+  /** The replacement for each global `Date`, which may itself be a wrapper. */
+  readonly #dateClasses = new WeakMap<DateConstructor, DateConstructor>();
   readonly #formats: { long?: Intl.DateTimeFormat; longOffset?: Intl.DateTimeFormat } = {};
 
   constructor(name: string) {
@@ -52,8 +56,40 @@ export class TimeZone {
     this.#defineTexts();
   }
 
+  /** Calls `run` with this zone as the local one. */
+  during<T>(run: () => T): T {
+    const date = getOrAdd(this.#dateClasses, Date, () => this.#localized(Date));
+    const replacements: [owner: object, properties: object][] = [
+      [globalThis, { Date: date }],
+      // Dates in operations and snapshots inherit from the real prototype too. Libraries copy a
+      // date with `new date.constructor(…)`.
+      [Date.prototype, { ...this.#dateMethods, constructor: date }],
+      [Intl, { DateTimeFormat: this.#DateTimeFormat }],
+      [Temporal.Now, { timeZoneId: () => this.name }],
+    ];
+    const patches = new Patches();
+    for (const [owner, properties] of replacements) {
+      for (const [name, value] of Object.entries(properties))
+        patches.define(owner, name, { value });
+    }
+    try {
+      return run();
+    } finally {
+      patches.undo();
+    }
+  }
+
+  #localized(date: DateConstructor): DateConstructor {
+    return new Proxy(date, {
+      get: (real, name) => (name === 'parse' ? this.#parse : Reflect.get(real, name)),
+      construct: (real, given, target) => {
+        return Reflect.construct(real, given.length > 0 ? [this.#resolve(given)] : [], target);
+      },
+    });
+  }
+
   /** Replaces `Date.parse`. */
-  readonly parse = (given: unknown): number => {
+  readonly #parse = (given: unknown): number => {
     const text = `${given}`;
     const bare = text.replace(/\(.*?(\)|$)/g, ' ');
     const hostMs = RealDate.parse(text);
@@ -62,13 +98,13 @@ export class TimeZone {
   };
 
   /** Converts one or more arguments of `new Date()` to one that does not depend on the zone. */
-  resolve(given: readonly unknown[]): unknown {
+  #resolve(given: readonly unknown[]): unknown {
     if (given.length > 1) return this.#fromWall(RealDate.UTC(...(given as [number])));
-    return typeof given[0] === 'string' ? this.parse(given[0]) : given[0];
+    return typeof given[0] === 'string' ? this.#parse(given[0]) : given[0];
   }
 
   #define(name: string, method: DateMethod): void {
-    this.dateMethods[name] = function (this: Date, ...given: never[]): unknown {
+    this.#dateMethods[name] = function (this: Date, ...given: never[]): unknown {
       return method(this, ...given);
     };
   }

@@ -103,11 +103,11 @@ export class SystemRun {
       this.#idCounts.set(owner, count + 1);
       return idStream(sim.kernel.seed, owner, count);
     };
-    const elapsedMs = (): number => {
+    const elapsedMicros = (): number => {
       this.hasReadClock = true;
-      return sim.now / 1000;
+      return sim.now;
     };
-    return simulatedGlobals({ elapsedMs, random, nextId });
+    return simulatedGlobals({ elapsedMicros, numbers: () => random, bytes: nextId });
   }
 
   newInvokeKey(name: Address): string {

@@ -2,7 +2,6 @@
 import '../../runtime/host/refuse-bundling.js';
 import { usage } from '../../runtime/support/errors.js';
 import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
-import { redirectBuiltIns } from '../../runtime/support/node-globals.js';
 import { checkThreadOptions } from '../../runtime/system/system-names.js';
 import {
   type CheckTools,
@@ -74,7 +73,6 @@ export function testSystem<S extends SystemDefinition, StubNames extends string 
   checkOptions('testSystem', options, OPTIONS);
   checkThreadOptions(options);
   const { stubs = {}, ...hostOptions } = options;
-  redirectBuiltIns();
   const host = new TestHost(withStubs(definition, stubs), hostOptions);
   const { scheduler, monitor } = host;
   const { references, calls: application } = host.application;

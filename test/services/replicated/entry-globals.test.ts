@@ -7,12 +7,14 @@ import crypto, {
   randomUUID,
   randomUUIDv7,
 } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { type Test, test } from 'tap';
+import { wrapGlobals } from '../../../src/runtime/globals/sources.js';
 import { encodeStructured } from '../../../src/runtime/structured/structured.js';
-import { wrapGlobals } from '../../../src/services/replicated/entry-globals.js';
 import { SEED_BYTES } from '../../../src/services/replicated/entry-values.js';
 import { FORCED, resultOf } from '../../../src/services/replicated/plain-machine.js';
 import { SEEDED, SeededMachine } from '../../../src/services/replicated/seeded-machine.js';
+import { type Readings, readAllAfterWait } from '../../runtime/globals/readings.js';
 
 const ENTRY = { index: 7, timeMicros: 5_000_000, offsetMicros: 1_000_000_000_000_000 };
 const UNIX_MS = 1_000_000_005_000;
@@ -75,6 +77,18 @@ test('apply: stored entries keep their random values', (t) => {
   wrapIn(t);
   const values = applied(() => [randomUUID(), Math.random(), randomInt(10, 1000)]);
   t.strictSame(values, ['16ea9cd2-4530-4d1e-a075-f7fb336f1b97', 0.6437011679316811, 969]);
+  t.end();
+});
+
+// 0.10.0 has recorded the file. Stored logs depend on its values, so never record it again.
+test('apply: every function returns the values that 0.10.0 has returned', (t) => {
+  wrapIn(t);
+  const file = new URL('../../../../test/fixtures/entry-values-0.10.0.json', import.meta.url);
+  const { entry, withSeed, withoutSeed } = JSON.parse(readFileSync(file, 'utf8'));
+  t.strictSame(applied(readAllAfterWait, seeded(1), entry), withSeed);
+  // Without a seed, only the clocks and `Math.random` derive from the entry.
+  const { random, ...clocks } = applied(readAllAfterWait, OPERATION, entry) as Readings;
+  t.strictSame({ ...clocks, numbers: random.map((it) => it['Math.random']) }, withoutSeed);
   t.end();
 });
 

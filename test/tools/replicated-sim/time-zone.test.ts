@@ -1,6 +1,6 @@
 // Own process: it replaces `Date` and `Intl`.
 import { test } from 'tap';
-import { fakeGlobals } from '../../../src/tools/replicated-sim/fake-globals.js';
+import { withSource } from '../../../src/runtime/globals/sources.js';
 import { TimeZone } from '../../../src/tools/replicated-sim/time-zone.js';
 
 /** The times on 10 March, 7 April, 29 September and 3 November are skipped or repeated locally. */
@@ -12,6 +12,10 @@ const TEXTS = `2030|2030-01-01|2030-1-1|2030-01-01T00:00|2030-01-01 10:00:00.5|2
 const METHODS = Object.getOwnPropertyNames(Date.prototype).filter((it) => {
   return !/constructor|toISOString|Temporal/.test(it);
 });
+
+function inZone<T>(name: string, run: () => T): T {
+  return withSource({ unixMs: () => 0 }, () => new TimeZone(name).during(run));
+}
 
 function observe(): Record<string, unknown> {
   const seen: Record<string, unknown> = {
@@ -42,7 +46,7 @@ for (const name of ['America/Los_Angeles', 'Pacific/Chatham', 'UTC']) {
     const expected = observe();
     Object.assign(process.env, { TZ: 'Europe/Lisbon' });
     const host = observe();
-    t.strictSame(fakeGlobals(Date.now, Math.random, new TimeZone(name))(observe), expected);
+    t.strictSame(inZone(name, observe), expected);
     t.strictSame(observe(), host, "the host's zone applies again afterward");
     t.end();
   });
@@ -55,6 +59,6 @@ test('time zone: a formatter that a package has cached uses the zone of each rep
     return cached.format(new Date(2030, 0, 4));
   };
   for (const name of ['America/Los_Angeles', 'Pacific/Chatham']) {
-    t.equal(fakeGlobals(Date.now, Math.random, new TimeZone(name))(weekday), 'Friday', name);
+    t.equal(inZone(name, weekday), 'Friday', name);
   }
 });

@@ -4,13 +4,12 @@
  * that spawned the actor, and a restore replays that transition without its effects.
  */
 import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import { withSource } from '../../../runtime/globals/sources.js';
 import { messageOf } from '../../../runtime/support/errors.js';
-import { replaceTemporalNow, temporalNowAt } from '../../../runtime/support/temporal-now.js';
 import { isMachine, isRunning, kindOf } from '../../../runtime/xstate/internals.js';
 import { ADDRESS } from '../record/address.js';
 import { type Convert, isEquivalent, warnOnce } from '../record/values.js';
 import { type Actor, digestOf, type Origin, type Snapshot, type Transition } from './adapter.js';
-import { watchRandomCalls } from './random-calls.js';
 
 /** The parts of an `ActorTree` that this module uses. */
 export interface OriginTree {
@@ -121,9 +120,10 @@ export class Origins {
 
   /** Replays at the original time, and again at the current time if an id generator throws. */
   #spawnedBy(parent: Actor, transition: Transition): Spawned {
+    const replay = (): Run => this.#run(parent, this.#clone(transition));
     for (const timeMs of [transition.timeMs, undefined]) {
       try {
-        const run = withClock(timeMs, () => this.#run(parent, this.#clone(transition)));
+        const run = withSource({ unixMs: firstReads(CLOCK_READS_MAX, timeMs) }, replay);
         const all = run.created.filter((it) => it._parent === parent).map(logicOf);
         return { all, unnamed: this.#unnamed(parent, run).map(logicOf) };
       } catch {
@@ -199,9 +199,10 @@ export class Origins {
     let createsLogic: boolean | undefined;
     for (const random of TRIAL_RANDOMS) {
       const trial = this.#clone(given);
-      const timeMs = createsLogic ? machineTimeMs() - CLOCK_SHIFT_MS : undefined;
-      const replay = (): Run => withClock(timeMs, () => this.#run(parent, trial));
-      const run: Run = createsLogic ? this.#refusingRandom(replay) : withRandom(random, replay);
+      const replay = (): Run => this.#run(parent, trial);
+      const run: Run = createsLogic
+        ? this.#tryNewLogic(replay)
+        : withSource({ random: firstReads(1, random) }, replay);
       for (const [number, it] of trial.reads) if (!reads.has(number)) reads.set(number, it);
       const found = this.#unnamed(parent, run).map(identityOf);
       const isNew = found.length !== logics.length || found.some((it, at) => it !== logics[at]);
@@ -217,13 +218,23 @@ export class Origins {
     return this.#clone({ ...given, reads });
   }
 
-  /** No outcome shows a random value that only the closure of new logic holds. */
-  #refusingRandom(replay: () => Run): Run {
+  /**
+   * Replays at another time, and refuses random values. No outcome shows a random value that only
+   * the closure of new logic holds.
+   */
+  #tryNewLogic(replay: () => Run): Run {
     let isRandom = false;
-    const run = watchRandomCalls(() => {
+    const noteRandom = (): undefined => {
       // A child without a snapshot is computing its own first state, which the record stores.
       isRandom ||= this.#replay?.created.every((it) => it._snapshot !== undefined) === true;
-    }, replay);
+    };
+    const source = {
+      unixMs: firstReads(CLOCK_READS_MAX, machineTimeMs() - CLOCK_SHIFT_MS),
+      elapsedMicros: firstReads(CLOCK_READS_MAX, 0),
+      random: noteRandom,
+      randomBytes: noteRandom,
+    };
+    const run = withSource(source, replay);
     if (isRandom) throw new Error('the step creates logic, and uses random values');
     return run;
   }
@@ -291,35 +302,10 @@ function machineTimeMs(): number {
   return Date.now();
 }
 
-/** Runs a function with a given first result of `Math.random`. */
-function withRandom<T>(first: number, run: () => T): T {
-  const { random } = Math;
-  let calls = 0;
-  Math.random = () => (calls++ === 0 ? first : random());
-  try {
-    return run();
-  } finally {
-    Math.random = random;
-  }
-}
-
-/** Runs a function while `Date` and `Temporal.Now` show the given time, if there is one. */
-function withClock<T>(timeMs: number | undefined, run: () => T): T {
-  if (timeMs === undefined) return run();
-  const RealDate = Date;
+/** Returns a method of a `GlobalSource` that supplies `value` only for the first `count` reads. */
+function firstReads(count: number, value: number | undefined): () => number | undefined {
   let reads = 0;
-  const now = (): number => (reads++ < CLOCK_READS_MAX ? timeMs : RealDate.now());
-  globalThis.Date = new Proxy(RealDate, {
-    get: (target, key) => (key === 'now' ? now : Reflect.get(target, key)),
-    construct: (target, given) => Reflect.construct(target, given.length > 0 ? given : [now()]),
-  });
-  const restoreNow = replaceTemporalNow(temporalNowAt(now));
-  try {
-    return run();
-  } finally {
-    globalThis.Date = RealDate;
-    restoreNow();
-  }
+  return () => (reads++ < count ? value : undefined);
 }
 
 function logicOf(actor: Actor): AnyActorLogic {

@@ -137,16 +137,16 @@ export class Attempt {
     this.tools = tools;
     this.#actions = actionsOfSystem(system, this.coverage);
     this.#watched = tools.watched ?? ((_, work) => work());
-    const elapsedMs = (): number => {
+    const elapsedMicros = (): number => {
       this.clockReads++;
       this.need({ readsClock: true, isTimed: true });
-      return this.now / 1000;
+      return this.now;
     };
     const nextId = (): Prng => {
       this.sampled.add('id');
       return idStream(REPLAY_SEED, this.#idOwner, this.idCount++);
     };
-    this.#withGlobals = simulatedGlobals({ elapsedMs, random: this, nextId });
+    this.#withGlobals = simulatedGlobals({ elapsedMicros, numbers: () => this, bytes: nextId });
     budget.heldBytes = 0;
   }
 

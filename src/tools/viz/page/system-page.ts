@@ -1,6 +1,7 @@
 /** Runs the user's system that `conclave playground` has embedded, and shows its search. */
 
 import { pathOf } from '../../../runtime/chart-model/paths.js';
+import { wrapGlobals } from '../../../runtime/globals/sources.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { isSystem } from '../../../services/system/define.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
@@ -30,6 +31,7 @@ let host: SystemHost | undefined;
 export async function installSystem(name: string, bundle: Bundle): Promise<string | undefined> {
   const own = new SystemHost(bundle, await fetchVariables());
   host = own;
+  wrapGlobals();
   try {
     const exports = Object(await loadSimulated(() => runBundle(bundle, own)));
     const found = [exports, exports.default, ...Object.values(exports)].find(isSystem);

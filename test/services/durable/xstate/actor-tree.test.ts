@@ -4,6 +4,8 @@ import { mock } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
+import { simulatedSource, withSource } from '../../../../src/runtime/globals/sources.js';
+import { stream } from '../../../../src/runtime/random/prng.js';
 import { catalogOf } from '../../../../src/runtime/xstate/internals.js';
 import { decode, encode } from '../../../../src/services/durable/record/values.js';
 import { digestOf as logicDigestOf } from '../../../../src/services/durable/xstate/adapter.js';
@@ -16,6 +18,7 @@ import {
   storedWorkOf,
 } from '../../../../src/services/durable/xstate/record.js';
 import { timedMigrate } from '../../../../src/services/durable/xstate/timed-migrate.js';
+import { MONOTONIC_CLOCKS, UNIX_CLOCKS } from '../../../runtime/globals/readings.js';
 import {
   deploy,
   errorCodes,
@@ -448,6 +451,17 @@ test('new logic is refused if its closure may hold a random value', async (t) =>
     t.doesNotThrow(() => restore(ownState), String(random));
   }
   t.strictSame(functions(), before);
+});
+
+test('new logic is refused if the outcome depends on any clock, even a simulated one', async (t) => {
+  const inputs = { startMs: 2e12, elapsedMicros: () => 5e6 };
+  const random = stream(1, 'spawn');
+  const source = simulatedSource({ ...inputs, numbers: () => random, bytes: () => random });
+  for (const [name, read] of Object.entries({ ...UNIX_CLOCKS, ...MONOTONIC_CLOCKS })) {
+    const entry = assign({ a: ({ spawn }: Untyped) => spawn(constant(1), { input: read() }) });
+    const restore = () => restored(started(definitionOf({ entry })));
+    t.throws(() => withSource(source, restore), /depends on the time/, name);
+  }
 });
 
 test('new logic under fake timers leaves the named imports of the timers real', async (t) => {

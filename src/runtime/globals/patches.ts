@@ -4,8 +4,9 @@ export type Callable = (...given: never[]) => unknown;
 export class Patches {
   readonly #undos: (() => void)[] = [];
 
-  /** The property may be an inherited one. */
-  define(owner: object, name: string, descriptor: PropertyDescriptor): void {
+  /** The property may be inherited. The owner may be absent, as `process` is in a browser. */
+  define(owner: object | undefined, name: string, descriptor: PropertyDescriptor): void {
+    if (owner === undefined) return;
     const before = Object.getOwnPropertyDescriptor(owner, name);
     Reflect.defineProperty(owner, name, { configurable: true, ...descriptor });
     this.#undos.push(() => {
@@ -16,12 +17,12 @@ export class Patches {
 
   /** A proxy keeps the function's name and properties, such as `hrtime.bigint`. */
   intercept(
-    owner: object,
+    owner: object | undefined,
     name: string,
     apply: NonNullable<ProxyHandler<Callable>['apply']>,
   ): void {
     // Node.js 26.0 has no `randomUUIDv7`.
-    if (!(name in owner)) return;
+    if (owner === undefined || !(name in owner)) return;
     const value = new Proxy(Reflect.get(owner, name) as Callable, { apply });
     this.define(owner, name, { value, writable: true });
   }
