@@ -8,7 +8,7 @@ import { byteStringOf } from './entries/keys.js';
 /** A value to store: bytes, or a string, which is stored as UTF-8. */
 export type Value = Uint8Array | string;
 
-const BINARY_HINT = '; if it is from an entry with a binary value, read that with { bytes: true }';
+const BINARY_HINT = '; if it is from a binary value, read that with getBytes or { bytes: true }';
 
 /** Validates a key, or the name of a lock or an election. */
 export function checkedName(name: string): string {

@@ -54,7 +54,7 @@ import {
 import type { ClerkRuntime } from './clerk-runtime.js';
 import { Election } from './election.js';
 import { type MonitorOptions, ON_SILENCE } from './entries/contact-monitor.js';
-import { shardOfKey, textOf } from './entries/keys.js';
+import { shardOfKey, valueTextOf } from './entries/keys.js';
 import { type Entry, type KeyListOptions, Listing, type ReadValue } from './entries/listing.js';
 import type { Change, OpenWatch, WatchOptions } from './entries/watcher.js';
 import { type ClaimOptions, type KeepAliveOptions, type KeptKey, keepKey } from './kept-key.js';
@@ -168,11 +168,14 @@ export class Clerk {
     this.#locks = new LockSession(host.locks, () => this.#router.close());
   }
 
-  /** Reads a value as a string. Resolves with null if the key does not exist. */
+  /**
+   * Reads a value as a string. Resolves with null if the key does not exist. Invalid UTF-8 becomes
+   * lone surrogates, so writing it back rejects with `USAGE`.
+   */
   get(key: string, options?: RequestOptions): Promise<string | null> {
     return this.#read('get', key, options, (result) => {
       const got = decodeGot(result);
-      return got && textOf(got.value);
+      return got && valueTextOf(got.value);
     });
   }
 
@@ -188,7 +191,7 @@ export class Clerk {
   ): Promise<{ value: string; version: number } | null> {
     return this.#read('getVersioned', key, options, (result) => {
       const got = decodeGot(result);
-      return got && { value: textOf(got.value), version: got.version };
+      return got && { value: valueTextOf(got.value), version: got.version };
     });
   }
 
@@ -219,7 +222,7 @@ export class Clerk {
   /** Appends to a value. Resolves with the previous value, which is empty for a new key. */
   fetchAppend(key: string, value: Value, options?: RequestOptions): Promise<string> {
     const command = () => this.#appendCommand(key, value, { isFetching: true });
-    const decode = (result: Uint8Array) => textOf(decodeFetched(this.#accepted(result)));
+    const decode = (result: Uint8Array) => valueTextOf(decodeFetched(this.#accepted(result)));
     return this.#ask('fetchAppend', key, options, 'once', command, decode);
   }
 

@@ -117,6 +117,15 @@ async function checkBinaryValues(t: Test, clerk: Clerk): Promise<void> {
     const puts = [{ key: '{b}1', value: `${read?.value}!` }];
     await t.rejects(clerk.atomic({ puts }), { code: 'USAGE', message: /bytes: true/ });
   }
+  const versioned = await clerk.getVersioned('{b}1');
+  for (const read of [
+    await clerk.get('{b}1'),
+    versioned?.value,
+    await clerk.fetchAppend('{b}1', ''),
+  ]) {
+    await t.rejects(clerk.put('{b}1', `${read}`), { code: 'USAGE', message: /getBytes/ });
+  }
+  t.equal(await clerk.get(`{b}${unusual}`), unusual);
   await t.rejects(clerk.list({ prefix: '\ud83d' }).next(), { code: 'USAGE' });
 }
 

@@ -11,13 +11,13 @@ const LONE_SURROGATE = '\udcfd';
 const NOT_ASCII = /[\u0080-\uffff]/;
 const HASH_TAG = /^[^{]*\{([^}]+)\}/;
 
-export function textOf(bytes: Uint8Array): string {
+function textOf(bytes: Uint8Array): string {
   return DECODER.decode(bytes);
 }
 
 /**
- * Decodes the value of an entry or a change. Invalid UTF-8 becomes a lone surrogate, which every
- * write refuses. The text of a binary value thus cannot be written back, even after an edit.
+ * Decodes a stored value. Invalid UTF-8 becomes a lone surrogate, which every write refuses.
+ * The text of a binary value thus cannot be written back, even after an edit.
  */
 export function valueTextOf(bytes: Uint8Array): string {
   const text = textOf(bytes);

@@ -19,15 +19,15 @@ export function fromUtf8(byteString: string): string {
   return NOT_ASCII.test(byteString) ? DECODER.decode(bytesOf(byteString)) : byteString;
 }
 
-/** The stored bytes of a value that `get`, `getVersioned` or `fetchAppend` has returned. */
+/** The stored bytes of a value that was read as text. */
 export function storedText(text: string): string {
-  return text.split('\ufffd').map(toUtf8).join(BINARY);
+  return text.split('\udcfd').map(toUtf8).join(BINARY);
 }
 
 /** The stored bytes of the value of an entry or a change that was read with the option `bytes`. */
 export function storedValue(value: string | Uint8Array, bytes: boolean | undefined): string {
   if ((typeof value === 'string') === Boolean(bytes)) return 'a value of the wrong type';
-  if (typeof value === 'string') return value.split('\udcfd').map(toUtf8).join(BINARY);
+  if (typeof value === 'string') return storedText(value);
   const stored = stringOf(value);
   // The caller owns these bytes, so no other reader may notice this change.
   value.fill(0);
