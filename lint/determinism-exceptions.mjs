@@ -119,9 +119,14 @@ export const EXCEPTIONS = [
     files: ['src/services/durable/xstate/timed-migrate.ts'],
   },
   {
-    reason: "It copies the values of a user's generator, which may change them later.",
-    names: ['structuredClone'],
-    files: ['src/tools/replicated-sim/scenario.ts'],
+    reason: 'It only compares classes, to recognize the built-in ones.',
+    names: ['globalThis', 'Intl'],
+    files: ['src/runtime/structured/built-ins.ts'],
+  },
+  {
+    reason: 'It converts Temporal values, and never reads the clock or the local time zone.',
+    names: ['Temporal'],
+    files: ['src/runtime/structured/temporal.ts'],
   },
   {
     reason: 'It only prints a warning.',

@@ -19,6 +19,8 @@ export interface ActorSetup {
   readonly module: string;
   readonly exportName: string;
   readonly input: unknown;
+  /** If set, `input` has the bytes of `encodeStructured`; see `actor-input.ts`. */
+  readonly isInputEncoded?: boolean;
   /** The directory of the actor's log. If undefined, the log is in memory and lost on restart. */
   readonly storageDir: string | undefined;
   /** See `ActorSpec.isReplica`. */

@@ -28,6 +28,7 @@ import { RefusingLog } from '../storage/log/refusing-log.js';
 import { longTask } from '../support/long-task.js';
 import { sleep } from '../support/timers.js';
 import type { UserModule } from '../support/user-module.js';
+import { withDecodedInput } from './actor-input.js';
 import {
   ACTOR,
   type ActorBinding,
@@ -80,7 +81,7 @@ export class Hosted {
   /** `flags` holds the pause flag of a tenant. */
   constructor(setup: ActorSetup, parts: ThreadParts, flags?: Int32Array, journal?: ThreadJournal) {
     this.#journal = journal;
-    this.setup = setup;
+    this.setup = withDecodedInput(setup);
     this.#parts = parts;
     this.#flags = flags;
     this.notices = new NoticeBoard((notice, isLocal) => {

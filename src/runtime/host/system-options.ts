@@ -4,6 +4,7 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import type { PresetName } from '../router/presets.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import type { Untraced } from '../trace/event-ring.js';
+import { sentInput } from './actor-input.js';
 import type { ThreadDeath } from './actor-thread.js';
 import type { ResourceLimits } from './actor-thread-pool.js';
 import type { ActorSetup, LogLine } from './control-protocol.js';
@@ -199,13 +200,21 @@ export function setupOf(
   { name, module, exportName = 'actor', input, isReplica = false, isVerified = false }: ActorSpec,
   placement: Pick<ActorSetup, 'id' | 'incarnation' | 'storageDir' | 'journalError'>,
 ): ActorSetup {
-  return { name, module: String(module), exportName, input, isReplica, isVerified, ...placement };
+  return {
+    name,
+    module: String(module),
+    exportName,
+    ...sentInput(input),
+    isReplica,
+    isVerified,
+    ...placement,
+  };
 }
 
 /** Checks early that `input` can be cloned. A failure during thread startup would go unreported. */
 export function assertPlain(name: Address, input: unknown): void {
   try {
-    structuredClone(input);
+    structuredClone(sentInput(input));
   } catch (cause) {
     const message = `actor '${name}': its input is not plain data: ${messageOf(cause)}`;
     throw new ConclaveError('ACTOR_FAILED', message, { cause });

@@ -127,7 +127,7 @@ export class Directory {
 
   /** The version of the formats that actors may write and send. */
   clusterVersion(): number {
-    return Atomics.load(this.versionCell, 0) || CLUSTER_VERSION;
+    return versionIn(this.versionCell);
   }
 
   /** The id of this server's own name, or undefined if it has none. */
@@ -279,4 +279,9 @@ export function encodeName(name: Address): Uint8Array {
     throw new RangeError(`an actor's name must have 1 … ${NAME_BYTES_MAX} bytes: '${name}'`);
   }
   return bytes;
+}
+
+/** Reads a `Directory.versionCell`. */
+export function versionIn(cell: Int32Array): number {
+  return Atomics.load(cell, 0) || CLUSTER_VERSION;
 }

@@ -45,6 +45,8 @@ export const KIND = {
   bytes: 21,
   /** An object without a prototype. Only `conclave/system` writes it. */
   dictionary: 22,
+  /** The name of a Temporal class and a text; see `temporal.ts`. From cluster version 8. */
+  temporal: 23,
 } as const;
 
 interface ViewConstructor {

@@ -3,6 +3,7 @@ import { ByteReader } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import { decodeCopying } from '../../../actors/codec/positional.js';
 import { ERROR_FIELDS, ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
+import { temporalOf } from './temporal.js';
 
 /**
  * The result shares no memory with `bytes`. Throws if the bytes are in neither format. It adds each
@@ -10,7 +11,31 @@ import { ERROR_FIELDS, ERRORS, KIND, STRUCTURED, VIEWS } from './structured-form
  */
 export function decodeStructured(bytes: Uint8Array, errors?: WeakSet<Error>): unknown {
   if (bytes[0] !== STRUCTURED) return decodeCopying(bytes);
-  return new StructuredReader(bytes.subarray(1), errors).read();
+  return new StructuredReader(bytes.subarray(1), errors, temporalOf).read();
+}
+
+/**
+ * Decodes a value only to compare or print it. `isDeepStrictEqual` and `inspect` of Node.js cannot
+ * see the content of a Temporal value, so each one becomes an object that shows its content.
+ */
+export function decodeComparable(bytes: Uint8Array): unknown {
+  if (bytes[0] !== STRUCTURED) return decodeCopying(bytes);
+  const read = (name: string, text: string) => new ComparableTemporal(name, text);
+  return new StructuredReader(bytes.subarray(1), undefined, read).read();
+}
+
+export class ComparableTemporal {
+  readonly name: string;
+  readonly text: string;
+
+  constructor(name: string, text: string) {
+    this.name = name;
+    this.text = text;
+  }
+
+  [Symbol.for('nodejs.util.inspect.custom')](): string {
+    return `${this.name} ${temporalOf(this.name, this.text)}`;
+  }
 }
 
 class StructuredReader {
@@ -18,8 +43,10 @@ class StructuredReader {
   /** The objects decoded so far, by number. */
   readonly #known: object[] = [];
   readonly #errors: WeakSet<Error> | undefined;
+  readonly #temporalOf: typeof temporalOf;
 
-  constructor(bytes: Uint8Array, errors: WeakSet<Error> | undefined) {
+  constructor(bytes: Uint8Array, errors: WeakSet<Error> | undefined, temporal: typeof temporalOf) {
+    this.#temporalOf = temporal;
     this.#bytes = new ByteReader(bytes);
     this.#errors = errors;
   }
@@ -80,6 +107,8 @@ class StructuredReader {
         return this.#set();
       case KIND.date:
         return this.#begin(new Date(bytes.number()));
+      case KIND.temporal:
+        return this.#begin(this.#temporalOf(bytes.text(), bytes.text()));
       case KIND.regExp:
         return this.#begin(new RegExp(bytes.text(), bytes.text()));
       case KIND.error:

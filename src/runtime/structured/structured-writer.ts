@@ -1,26 +1,36 @@
 /**
- * Encodes user values. It follows structured cloning, with three differences. A class instance with
- * `toJSON` is replaced by that method's result. Errors keep a custom `name` and `code`. Views that
- * share a buffer are decoded with separate buffers, each holding only the visible bytes.
+ * Encodes user values. It follows structured cloning, with four differences. Temporal values are
+ * kept. An instance of the user's class with `toJSON` is replaced by that method's result. Errors
+ * keep a custom `name` and `code`, and the errors that they contain. Views that share a buffer are
+ * decoded with separate buffers, each holding only the visible bytes.
  */
 import { ByteWriter } from '../../../actors/codec/bytes.js';
+import { builtInClassOf, isError, kindOf, opaqueClassOf } from './built-ins.js';
 import { ERROR_FIELDS, ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
+import { isTemporalClass, TEMPORAL_ADVICE, temporalText } from './temporal.js';
 
 /** Thrown for a value that cannot be encoded. The message names the offending part. */
 export class NotCloneable extends Error {
-  constructor(what: string, place?: string | number) {
-    super(`${what} cannot be encoded${place === undefined ? '' : ` (at '${place}')`}`);
+  constructor(what: string, place?: string | number, advice?: string) {
+    const problem = `${what} cannot be encoded${place === undefined ? '' : ` (at '${place}')`}`;
+    super(advice === undefined ? problem : `${problem}; ${advice}`);
     this.name = 'NotCloneable';
   }
 }
 
 export interface StructuredOptions {
-  /**
-   * If true, functions, promises and similar values are refused. If false, a function becomes
-   * undefined and a thread-bound object becomes an empty object, so states and results may have
-   * methods.
-   */
+  /** Refuses functions. If false, they become undefined, so states and results may have methods. */
   readonly isStrict: boolean;
+  /**
+   * By default, a built-in object that is not data is refused. With `json`, one that has `toJSON`
+   * becomes that method's result. With `all`, the others also become plain objects, mostly empty.
+   * The results of old log entries use `all`, so its bytes and its refusals must never change.
+   */
+  readonly flattens?: 'json' | 'all';
+  /** Set below cluster version 8. A Temporal value is then refused, or is text with `all`. */
+  readonly lacksTemporal?: boolean;
+  /** Receives the class, or `function`, of each part that decoding would not restore as it is. */
+  readonly onLoss?: ((type: string) => void) | undefined;
   /** Keeps the null prototype of an object, and refuses an instance whose class would be lost. */
   readonly refusesClasses?: boolean;
   /** A `Buffer` is decoded as a `Buffer`. By default, it becomes a `Uint8Array`. */
@@ -45,34 +55,6 @@ export function writeStructured(
   return new StructuredWriter(options, onCopiedError).finish(value);
 }
 
-/** Built-in classes whose instances are bound to one thread. */
-const THREAD_BOUND = new Set([
-  ...['Promise', 'WeakMap', 'WeakSet', 'WeakRef', 'FinalizationRegistry', 'SharedArrayBuffer'],
-  ...['Generator', 'AsyncGenerator', 'Map Iterator', 'Set Iterator', 'Array Iterator'],
-  ...['Blob', 'File', 'MessagePort', 'ReadableStream', 'WritableStream'],
-]);
-
-/** The classes that decoding restores, apart from errors. */
-const KEPT_CLASSES = new Set([
-  ...['Object', 'Array', 'Date', 'Map', 'Set', 'RegExp', 'ArrayBuffer'],
-  ...VIEWS.keys(),
-]);
-
-/**
- * The name of the value's class, if decoding restores that class. A `Buffer` counts as a
- * `Uint8Array`. It compares names, because a value of another realm has other prototypes.
- */
-export function builtInClassOf(value: object): string | undefined {
-  const kind = kindOf(value);
-  const prototype = Object.getPrototypeOf(value);
-  // The fake timers of test runners replace `Date` with a subclass that has its own `now`.
-  if (kind === 'Date' && Object.hasOwn(prototype?.constructor ?? {}, 'now')) return kind;
-  const { constructor: owner } = value;
-  if (owner?.prototype !== prototype) return undefined;
-  const name = owner.name === 'Buffer' ? 'Uint8Array' : owner.name;
-  return name === kind && KEPT_CLASSES.has(kind) ? kind : undefined;
-}
-
 /** A text in an error keeps this many characters, however large the error is. */
 const ERROR_TEXT_CHARS = 4096;
 
@@ -95,6 +77,8 @@ class StructuredWriter {
   #errorEnd: number | undefined;
   /** Whether the innermost error is one of `wholeErrors`. */
   #isErrorWhole = false;
+  /** Inside an error, nothing is refused. */
+  #isInError = false;
   /** The numbers of the objects that are `Buffer`s. */
   readonly #buffers: number[] = [];
   readonly #options: StructuredOptions;
@@ -141,12 +125,13 @@ class StructuredWriter {
         if (value === null) bytes.u8(KIND.null);
         else this.#object(value);
         break;
-      case 'function':
-        if (this.#isStrict) throw new NotCloneable('a function', this.#place);
+      default: {
+        const isDropped = typeof value === 'function' && !this.#isStrict;
+        if (!isDropped && !this.#isInError)
+          throw new NotCloneable(`a ${typeof value}`, this.#place);
+        this.#options.onLoss?.(typeof value);
         bytes.u8(KIND.undefined);
-        break;
-      default:
-        throw new NotCloneable('a symbol', this.#place);
+      }
     }
   }
 
@@ -185,6 +170,12 @@ class StructuredWriter {
       throw new NotCloneable(what, this.#place);
     }
     const prototype = Object.getPrototypeOf(value);
+    const wasInError = this.#isInError;
+    if (prototype !== Object.prototype && prototype !== Array.prototype) {
+      const { flattens, onLoss } = this.#options;
+      this.#isInError ||= flattens !== 'all' && isError(value);
+      if (onLoss && losesClass(value)) onLoss(String(prototype?.constructor?.name));
+    }
     if (prototype === Object.prototype) this.#fields(value as Plain);
     else if (prototype === null) {
       this.#fields(value as Plain, this.#refusesClasses ? KIND.dictionary : KIND.object);
@@ -196,6 +187,7 @@ class StructuredWriter {
     } else if (Array.isArray(value)) this.#array(value);
     else if (ArrayBuffer.isView(value)) this.#view(value);
     else this.#instance(value);
+    this.#isInError = wasInError;
     this.#depth--;
   }
 
@@ -213,12 +205,17 @@ class StructuredWriter {
       this.#begin(value, KIND.date).number((value as Date).getTime());
       return;
     }
+    if (isTemporalClass(builtIn) && !this.#options.lacksTemporal) {
+      this.#begin(value, KIND.temporal).text(builtIn).text(temporalText(builtIn, value));
+      return;
+    }
     const { toJSON } = value as { readonly toJSON?: unknown };
+    if (typeof toJSON === 'function') this.#refuseOpaque(value, 'json');
     const json: unknown = typeof toJSON === 'function' ? toJSON.call(value) : value;
     if (json !== value) this.#value(json);
     else if (value instanceof Map || builtIn === 'Map') this.#map(value as Map<unknown, unknown>);
     else if (value instanceof Set || builtIn === 'Set') this.#set(value as Set<unknown>);
-    else if (kind === 'Error' || value instanceof Error) this.#error(value as Error);
+    else if (kind === 'Error' || value instanceof Error) this.#clonedError(value as Error);
     else if (kind === 'ArrayBuffer') {
       this.#begin(value, KIND.buffer).bytes(new Uint8Array(value as ArrayBuffer));
     } else if (value instanceof RegExp || builtIn === 'RegExp') {
@@ -227,9 +224,23 @@ class StructuredWriter {
     } else if (isBox(value)) {
       this.#begin(value, KIND.boxed);
       this.#value(value.valueOf());
-    } else if (this.#isStrict && THREAD_BOUND.has(kind)) {
-      throw new NotCloneable(`${article(kind)} ${kind}`, this.#place);
-    } else this.#fields(value as Plain);
+    } else {
+      this.#refuseOpaque(value, 'all');
+      this.#fields(value as Plain);
+    }
+  }
+
+  /** Throws for a built-in object, unless the options allow the given way to flatten it. */
+  #refuseOpaque(value: object, way: 'json' | 'all'): void {
+    const { flattens } = this.#options;
+    if (flattens === 'all' || this.#isInError) return;
+    const builtIn = builtInClassOf(value);
+    if (isTemporalClass(builtIn))
+      throw new NotCloneable(`a ${builtIn}`, this.#place, TEMPORAL_ADVICE);
+    // The `toJSON` of a subclass of `Map` or `Set` is the user's own choice.
+    const isKept = builtIn || value instanceof Map || value instanceof Set;
+    const name = flattens === way || isKept ? undefined : opaqueClassOf(value);
+    if (name !== undefined) throw new NotCloneable(`${article(name)} ${name}`, this.#place);
   }
 
   #fields(value: Plain, kind: number = KIND.object): void {
@@ -244,9 +255,10 @@ class StructuredWriter {
 
   #keptKeys(value: object, keys: string[]): string[] {
     if (this.#errorEnd === undefined) return keys;
-    return keys.filter(
-      (it) => hasData(value, it) && (this.#isErrorWhole || isKeptInCopy(value, it)),
-    );
+    return keys.filter((key) => {
+      const isKept = (field: unknown) => this.#isErrorWhole || isKeptInCopy(value, key, field);
+      return fieldPasses(value, key, (field) => isData(field) && isKept(field));
+    });
   }
 
   #array(value: readonly unknown[]): void {
@@ -287,7 +299,7 @@ class StructuredWriter {
     this.#errorEnd ??= this.#bytes.sizeBytes + bytesMax;
     this.#isErrorWhole = this.#options.wholeErrors?.has(value) === true;
     if (!this.#isErrorWhole) this.#onCopiedError?.();
-    this.#error(value, Object.keys(value));
+    this.#error(value, ownFieldsOf(value));
     this.#errorEnd = outerEnd;
     this.#isErrorWhole = isOuterWhole;
     // A later reference from outside the error needs the whole object.
@@ -295,7 +307,16 @@ class StructuredWriter {
       for (const it of this.#insideError.splice(0)) this.#known.delete(it);
   }
 
-  #error(value: Error, ownFields: readonly string[] = []): void {
+  /** Like structured cloning, this leaves out an error's own fields, unless they hold errors. */
+  #clonedError(value: Error): void {
+    const fields = this.#options.flattens === 'all' ? [] : ownFieldsOf(value);
+    this.#error(
+      value,
+      fields.filter((key) => fieldPasses(value, key, holdsErrors)),
+    );
+  }
+
+  #error(value: Error, ownFields: readonly string[]): void {
     const kinds = [...ERRORS].find(([, kind]) => value instanceof kind);
     const names = this.#keptKeys(value, [...new Set([...ERROR_FIELDS, ...ownFields])]);
     const fields = names.filter((field) => {
@@ -330,12 +351,24 @@ function nameOfView(value: ArrayBufferView): string {
   return found?.[0] ?? kindOf(value);
 }
 
-function kindOf(value: object): string {
-  return Object.prototype.toString.call(value).slice('[object '.length, -1);
+function losesClass(value: object): boolean {
+  return builtInClassOf(value) === undefined || value.constructor.name === 'Buffer';
 }
 
-function isError(value: object): value is Error {
-  return value instanceof Error || kindOf(value) === 'Error';
+/** The two errors in a `SuppressedError` are not enumerable. */
+function ownFieldsOf(error: Error): string[] {
+  return [
+    ...Object.keys(error),
+    ...['error', 'suppressed'].filter((it) => Object.hasOwn(error, it)),
+  ];
+}
+
+/** Whether a value is an error, or an array or a plain object that has only errors. */
+function holdsErrors(value: unknown): boolean {
+  if (isError(value)) return true;
+  const parts =
+    Array.isArray(value) || kindOf(value) === 'Object' ? Object.values(value as object) : [];
+  return parts.length > 0 && parts.every(isError);
 }
 
 /** Whether decoding restores the value itself. Its parts are not examined. */
@@ -347,9 +380,9 @@ function isData(value: unknown): boolean {
 }
 
 /** A getter may throw, as some do once the connection of a request has closed. */
-function hasData(value: object, key: string): boolean {
+function fieldPasses(value: object, key: string, test: (field: unknown) => boolean): boolean {
   try {
-    return isData((value as Plain)[key]);
+    return test((value as Plain)[key]);
   } catch {
     return false;
   }
@@ -357,12 +390,13 @@ function hasData(value: object, key: string): boolean {
 
 /**
  * The rule for copied errors. Libraries attach their requests to errors, with the credentials. An
- * error, and each object in its cause, therefore keeps only its primitive fields and its `cause`.
- * The `errors` of an `AggregateError`, which are not enumerable, count as causes.
+ * error, and each object in its cause, therefore keeps only its primitive fields, its `cause` and
+ * the errors that it contains. The `errors` of an `AggregateError`, which are not enumerable, count
+ * as causes.
  */
-function isKeptInCopy(owner: object, key: string): boolean {
-  const field = (owner as Plain)[key];
+function isKeptInCopy(owner: object, key: string, field: unknown): boolean {
   if (typeof field !== 'object' || field === null || key === 'cause') return true;
+  if (holdsErrors(field)) return true;
   return key === 'errors' && !Object.prototype.propertyIsEnumerable.call(owner, key);
 }
 
@@ -378,5 +412,5 @@ function hasHole(value: readonly unknown[]): boolean {
 }
 
 function article(name: string): 'a' | 'an' {
-  return /^[AEIOU]/.test(name) ? 'an' : 'a';
+  return /^[AEIO]/.test(name) ? 'an' : 'a';
 }

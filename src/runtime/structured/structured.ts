@@ -3,15 +3,12 @@
  * MessagePack, which all releases can read and which is three times as fast. Other values use the
  * format in `structured-format.ts`.
  */
+import { type ClusterVersionSource, hasClusterVersion8 } from '../../../actors/cluster-version.js';
 import { type Encodable, encode } from '../../../actors/codec/positional.js';
-import {
-  builtInClassOf,
-  NotCloneable,
-  type StructuredOptions,
-  writeStructured,
-} from './structured-writer.js';
+import { builtInClassOf } from './built-ins.js';
+import { NotCloneable, type StructuredOptions, writeStructured } from './structured-writer.js';
 
-export { decodeStructured } from './structured-reader.js';
+export { decodeComparable, decodeStructured } from './structured-reader.js';
 export { NotCloneable } from './structured-writer.js';
 
 /** Throws `NotCloneable`. Calls `onCopiedError` for each error under the rule for copied errors. */
@@ -28,6 +25,14 @@ export function encodeStructured(
     if (!(error instanceof RangeError)) throw error;
     throw new NotCloneable(`a value that is too deep or too large (${error.message})`);
   }
+}
+
+/** Returns the options for a value that other servers of this cluster may have to read. */
+export function forCluster(
+  options: StructuredOptions,
+  cluster: ClusterVersionSource | undefined,
+): StructuredOptions {
+  return hasClusterVersion8(cluster) ? options : { ...options, lacksTemporal: true };
 }
 
 /** The maximum size of a `Set` in V8. */
@@ -62,7 +67,8 @@ export class SeenObjects {
  * Whether the value survives a MessagePack round trip. A shared reference does not, because it
  * would be duplicated. The check is iterative, so it handles any depth that the encoder does.
  */
-function isPlain(root: unknown, { depthMax = Infinity, keepsBuffers }: StructuredOptions): boolean {
+function isPlain(root: unknown, options: StructuredOptions): boolean {
+  const { depthMax = Infinity, keepsBuffers } = options;
   if (typeof root !== 'object' || root === null) return isPlainLeaf(root);
   const seen = new SeenObjects();
   const queue: object[] = [root];
@@ -86,8 +92,10 @@ function isPlain(root: unknown, { depthMax = Infinity, keepsBuffers }: Structure
       if (!hasPlainFields(value, isPlainPart)) return false;
     } else if (prototype === Array.prototype) {
       if (!hasPlainItems(value as readonly unknown[], isPlainPart)) return false;
-    } else if (prototype !== Uint8Array.prototype && (keepsBuffers || !isBuffer(value)))
-      return false;
+    } else if (prototype !== Uint8Array.prototype) {
+      if (keepsBuffers || !isBuffer(value)) return false;
+      options.onLoss?.('Buffer');
+    }
   }
   return true;
 }

@@ -4,10 +4,17 @@
  * operation that caused it.
  */
 
+import type { ClusterVersionSource } from '../../../actors/cluster-version.js';
 import type { ScarceResource } from '../../../actors/rsm/shortage.js';
 import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rsm/state-machine.js';
-import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
+import {
+  decodeStructured,
+  encodeStructured,
+  forCluster,
+  NotCloneable,
+} from '../../runtime/structured/structured.js';
 import { STRUCTURED } from '../../runtime/structured/structured-format.js';
+import type { StructuredOptions } from '../../runtime/structured/structured-writer.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { shortageError } from '../../store/replicas/shortage.js';
@@ -28,8 +35,8 @@ export interface UserStateMachine {
   /** Answers a query. It must not change the state. */
   read?(question: unknown, context: ReadContext): unknown;
   /**
-   * Returns the whole state as data that structured cloning supports. Functions in it are restored
-   * as undefined.
+   * Returns the whole state as data that structured cloning supports, or as Temporal values.
+   * Functions in it are restored as undefined.
    */
   snapshot(): unknown;
   /** Replaces the whole state with a value that `snapshot` returned. */
@@ -41,6 +48,20 @@ export type CreateStateMachine = (() => UserStateMachine) | (new () => UserState
 
 /** Results and snapshots may contain functions, which are dropped. Operations may not. */
 const OF_MACHINE = { isStrict: false };
+/** For the results of operations from before cluster version 8. All replicas must agree on them. */
+export const OLD_RESULTS = { ...OF_MACHINE, flattens: 'all', lacksTemporal: true } as const;
+
+/**
+ * Throws `NotCloneable` for a built-in object that would lose its content. A URL is stored as its
+ * text, and the snapshot check finds out whether `restore` rebuilds it.
+ */
+export function encodeState(
+  state: unknown,
+  cluster?: ClusterVersionSource,
+  onLoss?: StructuredOptions['onLoss'],
+): Uint8Array {
+  return encodeStructured(state, forCluster({ ...OF_MACHINE, flattens: 'json', onLoss }, cluster));
+}
 
 /**
  * Precedes an operation that is applied even while memory or disk space is short, from cluster
@@ -54,29 +75,37 @@ export const FORCE_REMEDY = 'remove data with submit(operation, { force: true })
 
 export class PlainMachine implements StateMachine {
   readonly #machine: UserStateMachine;
+  readonly #cluster: ClusterVersionSource | undefined;
 
-  constructor(machine: UserStateMachine) {
+  constructor(machine: UserStateMachine, cluster?: ClusterVersionSource) {
     this.#machine = machine;
+    this.#cluster = cluster;
   }
 
-  apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+  apply(
+    command: Uint8Array,
+    context: ApplyContext,
+    results: StructuredOptions = OF_MACHINE,
+  ): Uint8Array {
     const isForced = FORCED.every((byte, at) => command[at] === byte);
     if (context.shortage !== undefined && !isForced) {
       return encodeStructured([SHORTAGE, context.shortage.resource], OF_MACHINE);
     }
     const operation = isForced ? command.subarray(FORCED.length) : command;
-    return answer(() => this.#machine.apply(decodeStructured(operation), withoutShards(context)));
+    const run = () => this.#machine.apply(decodeStructured(operation), withoutShards(context));
+    return answer(run, results, 'the operation was applied, but its result was refused');
   }
 
   read(query: Uint8Array, context: ReadContext): Uint8Array {
-    return answer(() => {
+    const run = (): unknown => {
       if (this.#machine.read === undefined) throw new TypeError('it has no read() method');
       return this.#machine.read(decodeStructured(query), withoutShards(context));
-    });
+    };
+    return answer(run, forCluster(OF_MACHINE, this.#cluster), 'the result of read() was refused');
   }
 
-  snapshot(): Uint8Array {
-    return encodeStructured(this.#machine.snapshot(), OF_MACHINE);
+  snapshot(onLoss?: StructuredOptions['onLoss']): Uint8Array {
+    return encodeState(this.#machine.snapshot(), this.#cluster, onLoss);
   }
 
   restore(bytes: Uint8Array): void {
@@ -91,16 +120,19 @@ function withoutShards<Context extends ApplyContext>(context: Context): Context 
   return context.whole === undefined ? context : { ...context, whole: undefined };
 }
 
-/** Encodes the result or the exception of `run`. A result that cannot be encoded is an error. */
-function answer(run: () => unknown): Uint8Array {
+/** Encodes the result or the exception of `run`. `refusal` describes a result that is not data. */
+function answer(run: () => unknown, options: StructuredOptions, refusal: string): Uint8Array {
   try {
     const result = run() ?? null;
     if (result instanceof Promise) {
       result.catch(() => {});
       throw new TypeError('it returned a promise, but its methods must be synchronous');
     }
-    return encodeStructured([true, result], OF_MACHINE);
+    return encodeStructured([true, result], options);
   } catch (error) {
+    if (error instanceof NotCloneable && options !== OLD_RESULTS) {
+      return encodeFailure(`${refusal}: ${error.message}`);
+    }
     return encodeStructured([false, messageOf(error)], OF_MACHINE);
   }
 }

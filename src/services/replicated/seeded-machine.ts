@@ -7,11 +7,12 @@ import type { ApplyContext } from '../../../actors/rsm/state-machine.js';
 import { withSource } from '../../runtime/globals/sources.js';
 import { STRUCTURED } from '../../runtime/structured/structured-format.js';
 import { EntryValues, SEED_BYTES } from './entry-values.js';
-import { PlainMachine } from './plain-machine.js';
+import { OLD_RESULTS, PlainMachine } from './plain-machine.js';
 
 /** Precedes the seed, after a cluster's code tag. No encoded value begins with these bytes. */
 export const SEEDED = Uint8Array.of(STRUCTURED, 0xfe);
-export const FIRST_SEEDED_VERSION = 7;
+/** Replaces `SEEDED` from cluster version 8. The operation's result is then kept or refused. */
+export const SEEDED_8 = Uint8Array.of(STRUCTURED, 0xfd);
 
 export class SeededMachine extends PlainMachine {
   /** The index of the last operation, and its position in that entry. */
@@ -21,10 +22,12 @@ export class SeededMachine extends PlainMachine {
   override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
     this.#position = context.index === this.#index ? this.#position + 1 : 0;
     this.#index = context.index;
-    const isSeeded = SEEDED.every((byte, at) => command[at] === byte);
+    const isVersion8 = SEEDED_8.every((byte, at) => command[at] === byte);
+    const isSeeded = isVersion8 || SEEDED.every((byte, at) => command[at] === byte);
     const seedEnd = isSeeded ? SEEDED.length + SEED_BYTES : 0;
     const seed = isSeeded ? command.subarray(SEEDED.length, seedEnd) : undefined;
     const values = new EntryValues(seed, context, this.#position);
-    return withSource(values, () => super.apply(command.subarray(seedEnd), context));
+    const results = isVersion8 ? undefined : OLD_RESULTS;
+    return withSource(values, () => super.apply(command.subarray(seedEnd), context, results));
   }
 }

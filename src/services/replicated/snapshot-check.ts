@@ -5,13 +5,15 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
+import type { ClusterVersionSource } from '../../../actors/cluster-version.js';
 import {
+  decodeComparable,
   decodeStructured,
-  encodeStructured,
+  NotCloneable,
   SeenObjects,
 } from '../../runtime/structured/structured.js';
 import { messageOf } from '../../runtime/support/errors.js';
-import type { UserStateMachine } from './plain-machine.js';
+import { encodeState, type UserStateMachine } from './plain-machine.js';
 
 /** A state as plain data, which can be sent to another thread. */
 interface EncodedState {
@@ -22,10 +24,14 @@ interface EncodedState {
 /** How often each type or class occurs in a state, by its name. */
 type Kinds = ReadonlyMap<string, number>;
 
+/** The classes and other types in a state that its snapshot lacks, and `restore` must rebuild. */
+export type Losses = ReadonlySet<string>;
+
 /** A running replica's state, or the reason why its `snapshot()` is unusable. */
 export type Sample =
   | { readonly problem: string }
   | (EncodedState & {
+      readonly losses: Losses;
       /** The state equals the one before the first operation, so it proves little. */
       readonly isInitial: boolean;
       /** The replica has applied an operation since it started. */
@@ -38,14 +44,10 @@ const DIFFERS = 'after restore(), snapshot() returned different data or objects 
 export const MAY_BE_STUB =
   'snapshot() returned the same value as before any operation, so it may be a stub';
 
-/** The result is a copy, because the encoder reuses its buffer. */
-const encode = (value: unknown): Uint8Array =>
-  new Uint8Array(encodeStructured(value, { isStrict: false }));
-
 /** The snapshot of a new machine. Undefined if `snapshot()` throws an exception. */
 export function initialOf(machine: UserStateMachine): Uint8Array | undefined {
   try {
-    return encode(machine.snapshot());
+    return encodeState(machine.snapshot());
   } catch {
     return undefined;
   }
@@ -55,14 +57,18 @@ export function initialOf(machine: UserStateMachine): Uint8Array | undefined {
 export function sampleOf(
   machine: UserStateMachine,
   { initial, hasApplied }: { initial: Uint8Array | undefined; hasApplied: boolean },
+  cluster?: ClusterVersionSource,
 ): Sample {
   try {
     const state = machine.snapshot();
     if (state === undefined) return { problem: 'snapshot() returned undefined' };
-    const bytes = encode(state);
+    const losses = new Set<string>();
+    const bytes = encodeState(state, cluster, (type) => losses.add(type));
     const isInitial = initial !== undefined && Buffer.compare(bytes, initial) === 0;
-    return { bytes, kinds: kindsIn(state), isInitial, hasApplied };
+    return { bytes, kinds: kindsIn(state), losses, isInitial, hasApplied };
   } catch (error) {
+    if (error instanceof NotCloneable)
+      return { problem: `in the result of snapshot(), ${error.message}` };
     return { problem: `snapshot() threw an exception (${messageOf(error)})` };
   }
 }
@@ -102,9 +108,9 @@ export class RestoreCheck {
     return verdictOf(() => {
       const initial = this.#initial;
       const machine = this.#create();
-      if (initial === undefined || isSame(encode(machine.snapshot()), initial)) return true;
+      if (initial === undefined || isSame(encodeState(machine.snapshot()), initial)) return true;
       machine.restore(decodeStructured(initial.slice()));
-      return isSame(encode(machine.snapshot()), initial);
+      return isSame(encodeState(machine.snapshot()), initial);
     });
   }
 
@@ -112,7 +118,7 @@ export class RestoreCheck {
     const machine = this.#create();
     machine.restore(decodeStructured(bytes.slice()));
     const state = machine.snapshot();
-    return isSame(encode(state), bytes) && hasKinds(kindsIn(state), kinds);
+    return isSame(encodeState(state), bytes) && hasKinds(kindsIn(state), kinds);
   }
 }
 
@@ -126,7 +132,7 @@ function verdictOf(passes: () => boolean): string | null {
 
 /** Equal values may differ in the order of their keys, and so in their bytes. */
 function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  return Buffer.compare(a, b) === 0 || isDeepStrictEqual(decodeStructured(a), decodeStructured(b));
+  return Buffer.compare(a, b) === 0 || isDeepStrictEqual(decodeComparable(a), decodeComparable(b));
 }
 
 /** A count may grow, because `restore()` may copy an immutable object that the state shared. */

@@ -2,9 +2,10 @@
  * Checks the samples of this server's replicas on a separate copy of the user's module, and tells
  * the replicas whether they may write snapshots. See `CheckedGate` for their side.
  *
- * One pass with a state other than the initial one allows all later snapshots. Code that has failed
- * may lose only some states, so each of its snapshots needs a pass of its own.
+ * One pass with a state other than the initial one allows all later snapshots of plain data. Code
+ * that has failed may lose only some states, so each of its snapshots needs a pass of its own.
  */
+import { createHash } from 'node:crypto';
 import type { MessagePort } from 'node:worker_threads';
 import { ConclaveError, hasCode } from '../../runtime/support/errors.js';
 import { performance, setImmediate, sleep } from '../../runtime/support/timers.js';
@@ -34,6 +35,8 @@ export class SnapshotChecker {
   #hasPassed = false;
   #hasFailed = false;
   #hasWarned = false;
+  /** The hash of the last sample that has passed. `close()` gets that state from each replica. */
+  #passedHash: string | undefined;
 
   constructor(replicas: Replicas, copy: CopyThread, actor: string) {
     this.#replicas = replicas;
@@ -88,10 +91,10 @@ export class SnapshotChecker {
   async #answer(port: MessagePort, sample: Sample): Promise<void> {
     const reply = (verdict: Verdict): void => port.postMessage(verdict);
     const startMs = performance.now();
-    const problem = this.#isTrusted ? null : await this.#check(sample);
+    const problem = await this.#check(sample);
     if (problem === null) {
-      if (this.#isTrusted) return reply('passed');
-      return reply(isInitial(sample) ? 'passedInitial' : 'passedOnce');
+      const passedOnce = 'losses' in sample ? sample.losses : new Set<string>();
+      return reply(isInitial(sample) ? 'passedInitial' : { passedOnce });
     }
     this.#warn(problem);
     const backoffMs = Math.max(BACKOFF_MS, BACKOFF_FACTOR * (performance.now() - startMs));
@@ -100,7 +103,15 @@ export class SnapshotChecker {
   }
 
   async #check(sample: Sample): Promise<string | null> {
-    const problem = await this.#copy.problemOf(sample);
+    const hash =
+      'bytes' in sample
+        ? createHash('sha256')
+            .update(sample.bytes)
+            .update(String([...sample.kinds]))
+            .digest('hex')
+        : '';
+    const problem = hash === this.#passedHash ? null : await this.#copy.problemOf(sample);
+    if (problem === null) this.#passedHash = hash;
     const wasTrusted = this.#isTrusted;
     if (problem !== null) this.#hasFailed = true;
     else if (!isInitial(sample)) {

@@ -4,8 +4,9 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { type ClusterVersionSource, hasClusterVersion8 } from '../../../actors/cluster-version.js';
 import { hashModule } from '../../runtime/loader/module-hash.js';
-import { encodeStructured, NotCloneable } from '../../runtime/structured/structured.js';
+import { encodeStructured, forCluster, NotCloneable } from '../../runtime/structured/structured.js';
 import {
   type Abortable,
   abortableCall,
@@ -44,7 +45,7 @@ import { SEED_BYTES } from './entry-values.js';
 import { closeWithSnapshot, snapshotNow } from './last-snapshot.js';
 import { assertUnchanged, type LoadedCode } from './load-machine.js';
 import { FORCE_REMEDY, FORCED, resultOf } from './plain-machine.js';
-import { FIRST_SEEDED_VERSION, SEEDED } from './seeded-machine.js';
+import { SEEDED, SEEDED_8 } from './seeded-machine.js';
 import { SnapshotChecker } from './snapshot-checker.js';
 import type { UserReplicaInput } from './user-replica.js';
 
@@ -183,8 +184,9 @@ export class ReplicatedMachine extends StoreHandle {
   readonly #code: LoadedCode;
   /** The bytes that precede each operation; see `codeTagOf`. They are empty without `join`. */
   readonly #codeTag: Uint8Array;
-  /** The bytes that follow the tag; see `SeededMachine`. */
-  readonly #seed = Buffer.concat([SEEDED, randomBytes(SEED_BYTES)]);
+  /** See `SeededMachine`. */
+  readonly #seed = randomBytes(SEED_BYTES);
+  readonly #cluster = { clusterVersion: () => this.#replicas.system.clusterVersion };
   readonly #checker: SnapshotChecker;
   readonly #client: BaseClient;
   readonly #capacity: CapacityMonitor;
@@ -221,7 +223,7 @@ export class ReplicatedMachine extends StoreHandle {
   /**
    * Applies an operation once on every replica, and resolves with its result. The order of
    * concurrent operations is not defined. The operation and its result are copied as by structured
-   * cloning (`Map`, typed arrays, `Date`, cycles and so on).
+   * cloning (`Map`, typed arrays, `Date`, cycles and so on), and may hold Temporal values.
    *
    * Rejects with `USAGE` if the operation cannot be copied, for example because it contains a
    * function, and with `APP` if the state machine throws or, in a cluster, returns over 32 MiB.
@@ -233,12 +235,15 @@ export class ReplicatedMachine extends StoreHandle {
     options: OperationOptions = {},
   ): Promise<Result> {
     checkCallOptions('submit', options, { ...REQUEST_OPTIONS, force: BOOLEAN });
-    const bytes = bytesOf(operation, 'operation');
+    const bytes = bytesOf(operation, 'operation', this.#cluster);
     const { force, ...limits } = typeof options === 'object' ? (options ?? {}) : {};
     if (force !== true) this.#capacity.assert();
     this.#hasSubmitted = true;
-    const parts = [this.#codeTag];
-    if (this.#replicas.system.clusterVersion >= FIRST_SEEDED_VERSION) parts.push(this.#seed);
+    const parts = [
+      this.#codeTag,
+      hasClusterVersion8(this.#cluster) ? SEEDED_8 : SEEDED,
+      this.#seed,
+    ];
     if (force === true) parts.push(FORCED);
     const command = Buffer.concat([...parts, bytes]);
     return (await this.#ask('submit', command, limits)) as Result;
@@ -249,7 +254,7 @@ export class ReplicatedMachine extends StoreHandle {
     question?: Question,
     options: SubmitOptions = {},
   ): Promise<Answer> {
-    const bytes = bytesOf(question, 'question');
+    const bytes = bytesOf(question, 'question', this.#cluster);
     return (await this.#ask('read', bytes, options)) as Answer;
   }
 
@@ -321,9 +326,13 @@ export class ReplicatedMachine extends StoreHandle {
 }
 
 /** Encodes a value. Throws `USAGE`, naming the part that cannot be encoded. */
-function bytesOf(value: unknown, what: 'operation' | 'question'): Uint8Array {
+function bytesOf(
+  value: unknown,
+  what: 'operation' | 'question',
+  cluster: ClusterVersionSource,
+): Uint8Array {
   try {
-    return encodeStructured(value, { isStrict: true });
+    return encodeStructured(value, forCluster({ isStrict: true }, cluster));
   } catch (cause) {
     if (!(cause instanceof NotCloneable)) throw cause;
     throw new ConclaveError('USAGE', `the ${what} is not serializable: ${cause.message}`, {

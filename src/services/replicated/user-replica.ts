@@ -2,10 +2,11 @@
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { CLUSTER_VERSION, type ClusterVersionSource } from '../../../actors/cluster-version.js';
 import type { ApplyContext, MemoryUse, ReadContext } from '../../../actors/rsm/state-machine.js';
 import { RESULT_BYTES_MAX } from '../../../actors/rsm/wire.js';
 import { wrapGlobals } from '../../runtime/globals/sources.js';
-import type { ActorBinding } from '../../runtime/host/binding.js';
+import type { ActorBinding, ThreadContext } from '../../runtime/host/binding.js';
 import { performance } from '../../runtime/support/timers.js';
 import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 import { heapLimitBytes, oldBytes } from '../../store/replicas/thread/memory-gauge.js';
@@ -14,7 +15,14 @@ import { CODE_TAG_BYTES, codeTagOf, hasCodeTag } from './code-name.js';
 import { type LoadedCode, loadUnchanged } from './load-machine.js';
 import { encodeFailure, type UserStateMachine } from './plain-machine.js';
 import { SeededMachine } from './seeded-machine.js';
-import { initialOf, mayBeStub, RestoreCheck, type Sample, sampleOf } from './snapshot-check.js';
+import {
+  initialOf,
+  type Losses,
+  mayBeStub,
+  RestoreCheck,
+  type Sample,
+  sampleOf,
+} from './snapshot-check.js';
 import { CheckedGate } from './snapshot-gate.js';
 
 export interface UserReplicaInput {
@@ -37,10 +45,12 @@ export async function actor(given: unknown): Promise<ActorBinding> {
   const create = await loadUnchanged(input.stateMachine);
   const own = create();
   const initial = initialOf(own);
-  const machine = new UserMachine(own, input);
-  const sample = (): Sample => sampleOf(own, { initial, hasApplied: machine.hasApplied });
+  let thread: ThreadContext | undefined;
+  const cluster = { clusterVersion: () => thread?.clusterVersion() ?? CLUSTER_VERSION };
+  const machine = new UserMachine(own, input, cluster);
+  const sample = (): Sample => sampleOf(own, { initial, hasApplied: machine.hasApplied }, cluster);
   const checks: SnapshotChecks = {
-    gate: new CheckedGate(sample),
+    gate: new CheckedGate(sample, (allowed) => machine.prepareSnapshot(allowed)),
     sample,
     // The replica has taken its last turn, and cannot wait for the separate copy of the module.
     canSnapshotAtEnd: () => {
@@ -50,7 +60,14 @@ export async function actor(given: unknown): Promise<ActorBinding> {
   };
   // The state is the only shard of the only group. That shard never moves, and a snapshot replaces
   // the whole state, so the thread needs only one machine.
-  return contentReplica(() => machine, undefined, checks)(input);
+  const binding = contentReplica(() => machine, undefined, checks)(input);
+  return {
+    ...binding,
+    ports: (context) => {
+      thread = context.thread;
+      return binding.ports?.(context) ?? {};
+    },
+  };
 }
 
 /** Adds the size of the state and, in a cluster, the detection of replays with other code. */
@@ -63,15 +80,22 @@ class UserMachine extends SeededMachine {
   #sizeBytes = 0;
   #hasChanged = true;
   #measureAtMs = 0;
+  /** The gate has allowed this snapshot, and the replica takes it in the same turn. */
+  #prepared: Uint8Array | undefined;
 
-  constructor(machine: UserStateMachine, { code, ...input }: UserReplicaInput) {
-    super(machine);
+  constructor(
+    machine: UserStateMachine,
+    { code, ...input }: UserReplicaInput,
+    cluster: ClusterVersionSource,
+  ) {
+    super(machine, cluster);
     this.#measureFromBytes = input.isUnlimited ? Number.POSITIVE_INFINITY : input.measureFromBytes;
     this.#codeTag = code === undefined ? undefined : codeTagOf(code);
   }
 
   override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
     this.hasApplied = true;
+    this.#prepared = undefined;
     this.#hasChanged = true;
     if (this.#codeTag === undefined) return super.apply(command, context);
     if (!this.#hasWarned && !hasCodeTag(command, this.#codeTag)) {
@@ -90,8 +114,27 @@ class UserMachine extends SeededMachine {
     return this.#codeTag === undefined ? result : withinLimit(result, 'read');
   }
 
+  /** Encodes the next snapshot. Returns false if that fails, or if it has any other losses. */
+  prepareSnapshot(allowed: Losses): boolean {
+    const losses = new Set<string>();
+    try {
+      const bytes = super.snapshot((type) => losses.add(type));
+      if (losses.isSubsetOf(allowed)) this.#prepared = bytes;
+    } catch {
+      // The gate takes a sample next, which reports the exception.
+    }
+    return this.#prepared !== undefined;
+  }
+
+  override snapshot(): Uint8Array {
+    const prepared = this.#prepared;
+    this.#prepared = undefined;
+    return prepared ?? super.snapshot();
+  }
+
   override restore(bytes: Uint8Array): void {
     this.#sizeBytes = bytes.length;
+    this.#prepared = undefined;
     super.restore(bytes);
   }
 

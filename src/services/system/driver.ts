@@ -15,6 +15,7 @@ import type {
 } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import { describeFailure } from '../../runtime/host/failure.js';
+import { visitObjects } from '../../runtime/structured/visit-objects.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
 import { type CallDriver, Calls } from './calls/calls.js';
@@ -37,7 +38,6 @@ import { EXPECTED, isCallProbe, isFrame } from './messaging/frames.js';
 import { encodeMessage, type Rejection } from './messaging/messages.js';
 import { nameOfPeer, type Peer } from './messaging/peers.js';
 import { Outbox } from './outbox.js';
-import { visitObjects } from './stepping/plain-data.js';
 import type { Effect } from './stepping/stepper.js';
 import type { KeptMessage } from './storage/link-rows.js';
 import type { Invoke } from './storage/records.js';

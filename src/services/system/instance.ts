@@ -269,13 +269,18 @@ export class MachineInstance {
 
   /** Call this while the stepper has the invokes of the record, as it does after a failed step. */
   #storeOutcomes(): void {
-    const { settled, spec } = this.#driver;
+    const { settled, spec, host } = this.#driver;
     const invokes = this.#stepper?.state.invokes ?? [];
     const pending = [...(settled.get(this) ?? [])].filter(([it]) => invokes.includes(it));
     if (pending.length === 0) return;
     const outcomes = new Map(pending.map(([it, outcome]) => [invokes.indexOf(it), outcome]));
     const state = decodeRecord(this.record as Uint8Array, spec.machine);
-    const record = recordWithOutcomes(state, outcomes, this.#driver.headerBytes(this));
+    const record = recordWithOutcomes(
+      state,
+      outcomes,
+      this.#driver.headerBytes(this),
+      host.cluster,
+    );
     if (record !== undefined) this.#store(record);
   }
 

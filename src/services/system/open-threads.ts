@@ -126,6 +126,7 @@ export async function spawnAll(
         ...input,
         skipsIncompatible: options.skipIncompatible === true,
         isReplicated: options.join !== undefined,
+        versionCell: system.versionCell,
       } satisfies ThreadInput,
       supervision: supervision ?? {},
       crashLog: input.crashLog,

@@ -1,4 +1,5 @@
 /** The module that each thread of a system runs. It hosts named actors and partitions. */
+
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
@@ -10,6 +11,7 @@ import {
 import { compiledFiles } from '../../runtime/loader/compiled.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { redirectOutput } from '../../runtime/loader/thread-output.js';
+import { versionIn } from '../../runtime/router/thread-directory.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep, unixMs } from '../../runtime/support/timers.js';
 import { clusterHost } from './cluster/driver-host.js';
@@ -80,7 +82,8 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   }
   // A cluster has checked all states against this version, but may not have migrated all.
   const isDeploy = input.isReplicated || Atomics.load(input.deploy.isStored, 0) === 0;
-  const loader = new StateLoader(spec, { isDeploy, server: input.server, unixMs });
+  const cluster = { clusterVersion: () => versionIn(input.versionCell) };
+  const loader = new StateLoader(spec, { isDeploy, server: input.server, unixMs, cluster });
   let joined: JoinedDriver | undefined;
   const stateOf: StateSource = async (records, takeChannel) => {
     if (!input.isReplicated) return { records, isChecked: false };

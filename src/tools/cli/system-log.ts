@@ -230,7 +230,9 @@ function fieldsOf({ status, value, context, output }: AnyMachineSnapshot): objec
 /** Converts the values that an event can hold but JSON cannot. A cycle becomes null. */
 function asJson(value: unknown, parents: readonly unknown[]): unknown {
   if (typeof value === 'bigint' || value instanceof Error) return String(value);
-  if (typeof value !== 'object' || value === null || value instanceof Date) return value;
+  if (typeof value !== 'object' || value === null) return value;
+  // A `Date` and a Temporal value have their own text.
+  if (typeof (value as Date).toJSON === 'function') return value;
   if (parents.includes(value)) return null;
   const inner = (part: unknown): unknown => asJson(part, [...parents, value]);
   if (Symbol.iterator in value) return Array.from(value as Iterable<unknown>, inner);

@@ -8,7 +8,7 @@ import { decode, encode } from '../../../actors/codec/positional.js';
 import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rsm/state-machine.js';
 import { simulatedSource, withSource } from '../../runtime/globals/sources.js';
 import { Prng, stream } from '../../runtime/random/prng.js';
-import { decodeStructured } from '../../runtime/structured/structured.js';
+import { decodeComparable, decodeStructured } from '../../runtime/structured/structured.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { EntryValues } from '../../services/replicated/entry-values.js';
 import { PlainMachine, type UserStateMachine } from '../../services/replicated/plain-machine.js';
@@ -33,6 +33,7 @@ export interface Call {
   reply?: string;
 }
 
+/** Its values come from `decodeComparable`, so the user's code must not get them. */
 interface Outcome {
   /** An exception is `{ thrown: message }`. */
   readonly result: unknown;
@@ -121,7 +122,7 @@ export class CheckedMachine implements StateMachine {
     this.#guard(() => {
       const before = snapshotOf(this.#machine);
       const outcome = this.#execute(call, context, before);
-      const problem = difference('state', outcome.state, decodeStructured(before));
+      const problem = difference('state', outcome.state, decodeComparable(before));
       if (problem === undefined) this.#checkCopy(before, call, context, outcome);
       else
         this.#fail(
@@ -143,7 +144,7 @@ export class CheckedMachine implements StateMachine {
       decode(number) as number
     ] as SharedRun['snapshots'][0];
     this.#applied = applied;
-    this.#run.sim.narrate(this.#node, `runs restore(${show(decodeStructured(bytes))})`);
+    this.#run.sim.narrate(this.#node, `runs restore(${show(decodeComparable(bytes))})`);
     this.#guard(() => this.#checkRestore(this.#machine, bytes));
   }
 
@@ -152,7 +153,7 @@ export class CheckedMachine implements StateMachine {
     call.reply = show(outcome.result);
     const { narrator } = this.#run.sim.kernel;
     if (narrator === undefined) return outcome;
-    const state = showState('state', outcome.state, decodeStructured(before));
+    const state = showState('state', outcome.state, decodeComparable(before));
     narrator.say(this.#node, `runs ${call.text}: result ${call.reply}, ${state}`);
     return outcome;
   }
@@ -165,7 +166,7 @@ export class CheckedMachine implements StateMachine {
     // The client makes one call at a time, so each operation is the first of its entry.
     const reply =
       method === 'apply' ? withSource(new EntryValues(this.#run.seed, context, 0), run) : run();
-    const [isDone, value] = decodeStructured(new Uint8Array(reply)) as [boolean, unknown];
+    const [isDone, value] = decodeComparable(new Uint8Array(reply)) as [boolean, unknown];
     return { result: isDone ? value : { thrown: value }, state: stateOf(machine) };
   }
 
@@ -189,7 +190,7 @@ export class CheckedMachine implements StateMachine {
 
   #checkRestore(machine: PlainMachine, bytes: Uint8Array): void {
     machine.restore(new Uint8Array(bytes));
-    const problem = difference('state', stateOf(machine), decodeStructured(bytes));
+    const problem = difference('state', stateOf(machine), decodeComparable(bytes));
     if (problem === undefined) return;
     this.#fail(
       'replicated.snapshot',
@@ -198,17 +199,19 @@ export class CheckedMachine implements StateMachine {
   }
 
   #checkInvariant(call: Call, before: Uint8Array, state: unknown): void {
-    const problem = problemOf(this.#invariant, stateOf(this.#machine));
+    const after = snapshotOf(this.#machine);
+    const problem = problemOf(this.#invariant, decodeStructured(after));
     if (problem === undefined) return;
     const isFirst = this.#applied === 1;
     this.#run.sim.kernel.fingerprint ??= () =>
       this.#enter(() => {
         // Without the operations that set up the state, any operation may appear to break it.
         const initial = instantiate(this.#run.load());
+        const changes = changesOf(decodeComparable(before), state);
         const previous = decodeStructured(before);
-        const changes = changesOf(previous, state);
         const wasValid = !isFirst || problemOf(initial.invariant, previous) === undefined;
-        return [call.text, wasValid, changes, failedCondition(this.#invariant, state)].join();
+        const condition = failedCondition(this.#invariant, decodeStructured(after));
+        return [call.text, wasValid, changes, condition].join();
       });
     this.#fail(
       'replicated.invariant',
@@ -263,7 +266,7 @@ function snapshotOf(machine: PlainMachine): Uint8Array {
 }
 
 function stateOf(machine: PlainMachine): unknown {
-  return decodeStructured(snapshotOf(machine));
+  return decodeComparable(snapshotOf(machine));
 }
 
 function outcomeDifference(actual: Outcome, expected: Outcome): string | undefined {

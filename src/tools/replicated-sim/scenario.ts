@@ -6,7 +6,11 @@ import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { simulatedSource, withSource } from '../../runtime/globals/sources.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
-import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
+import {
+  decodeComparable,
+  decodeStructured,
+  encodeStructured,
+} from '../../runtime/structured/structured.js';
 import { usage } from '../../runtime/support/errors.js';
 import { SEED_BYTES } from '../../services/replicated/entry-values.js';
 import { PlainMachine } from '../../services/replicated/plain-machine.js';
@@ -165,8 +169,13 @@ function callsOf(load: () => MachineModule, random: Prng): Call[] {
 }
 
 function callOf(method: Call['method'], value: unknown): Call {
-  const text = `${method}(${value === undefined ? '' : show(value)})`;
-  return { method, text, argument: new Uint8Array(encodeStructured(value, { isStrict: true })) };
+  const argument = encodeArgument(value);
+  const text = `${method}(${value === undefined ? '' : show(decodeComparable(argument))})`;
+  return { method, text, argument };
+}
+
+function encodeArgument(value: unknown): Uint8Array {
+  return encodeStructured(value, { isStrict: true });
 }
 
 function generate(name: string, generator: Generate, prng: Prng): unknown[] {
@@ -178,7 +187,9 @@ function generate(name: string, generator: Generate, prng: Prng): unknown[] {
     throw usage(`'${name}' must be a synchronous generator or return an array, as in: ${EXAMPLE}`);
   }
   // The generator may change an object after yielding it.
-  for (const value of iterable) if (values.push(structuredClone(value)) === VALUES_MAX) break;
+  for (const value of iterable) {
+    if (values.push(decodeStructured(encodeArgument(value))) === VALUES_MAX) break;
+  }
   if (values.length === 0) throw usage(`'${name}' must yield at least one value`);
   return values;
 }

@@ -1,5 +1,6 @@
 /** Shows users' values in messages. */
 import { inspect, isDeepStrictEqual } from 'node:util';
+import { ComparableTemporal } from '../../runtime/structured/structured-reader.js';
 
 const VALUE_CHARS = 100;
 const CHANGES_MAX = 6;
@@ -54,6 +55,7 @@ function* differences(
 
 export function partsOf(value: unknown): ReadonlyMap<string, unknown> | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
+  if (value instanceof ComparableTemporal) return undefined;
   if (value instanceof Map)
     return new Map([...value].map(([key, it]) => [`.get(${show(key)})`, it]));
   const pathOf = (key: string): string => (Array.isArray(value) ? `[${key}]` : `.${key}`);

@@ -3,9 +3,9 @@
  * use directly. A copy would hide their changes, so each run resets the object in place.
  */
 import { getOrAdd } from '../../../actors/get-or-add.js';
-import { builtInClassOf } from '../../runtime/structured/structured-writer.js';
+import { builtInClassOf } from '../../runtime/structured/built-ins.js';
+import { isPlainObject, visitObjects } from '../../runtime/structured/visit-objects.js';
 import type { SystemDefinition } from '../../services/system/define.js';
-import { isPlainObject, visitObjects } from '../../services/system/stepping/plain-data.js';
 
 const resetsBySystem = new WeakMap<SystemDefinition, WeakMap<object, () => void>>();
 

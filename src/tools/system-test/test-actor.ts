@@ -2,8 +2,10 @@
  * Runs one incarnation of a named actor or a partition on the test's thread. It uses the host of a
  * worker thread, and replaces only its clock, its disk, its channel and its invokes.
  */
+
 import type { MessagePort } from 'node:worker_threads';
 import { Actor, type Observation } from '../../../actors/actor.js';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { ActorPorts, Address, Input, Outgoing } from '../../../actors/ports.js';
 import type { PortContext, ThreadContext } from '../../runtime/host/binding.js';
 import { stream } from '../../runtime/random/prng.js';
@@ -129,6 +131,7 @@ export class TestActor {
     const { name, incarnation, scheduler } = this.#parts;
     const thread: Partial<ThreadContext> = {
       now: scheduler.now,
+      clusterVersion: () => CLUSTER_VERSION,
       onChannel: (listener) => {
         this.#onChannel = listener;
       },

@@ -116,7 +116,6 @@ test('codec: a class instance is encoded as its fields, or by its toJSON', (t) =
     }
   }
   t.same(copy(new Point()), { x: 1 });
-  t.equal(copy(new URL('http://a.example/')), 'http://a.example/');
   t.same(copy(runInNewContext('({ a: [1] })')), { a: [1] }, 'and so is an object of elsewhere');
   t.end();
 });

@@ -121,11 +121,12 @@ test('snapshot check: finds a field that toJSON() omits', (t) => {
   t.end();
 });
 
-function gateOf(state: { isInitial: boolean }) {
+function gateOf(state: { isInitial: boolean; losses?: Set<string> }) {
   const counts = { samples: 0, snapshots: 0 };
   const bytes = new Uint8Array(0);
   const gate = new CheckedGate(
-    (): Sample => ({ bytes, kinds: new Map(), hasApplied: true, ...state }),
+    (): Sample => ({ bytes, kinds: new Map(), hasApplied: true, losses: new Set(), ...state }),
+    (allowed) => state.losses?.isSubsetOf(allowed) ?? true,
   );
   const listeners: ((verdict: Verdict) => void)[] = [];
   const port = {
@@ -166,8 +167,31 @@ test('snapshot gate: a pass of the initial state allows no other state', (t) => 
   state.isInitial = false;
   take();
   t.same(counts, { samples: 2, snapshots: 1 });
-  receive('passedOnce');
+  receive({ passedOnce: new Set() });
   take();
   t.same(counts, { samples: 3, snapshots: 2 }, 'code that has failed needs a pass each time');
+  t.end();
+});
+
+test('snapshot gate: each state with instances of classes needs its own pass', (t) => {
+  const losses = new Set<string>();
+  const { counts, take, connect, receive } = gateOf({ isInitial: false, losses });
+  connect();
+  receive('passed');
+  take();
+  t.same(counts, { samples: 0, snapshots: 1 });
+  losses.add('Money');
+  take();
+  t.same(counts, { samples: 1, snapshots: 1 });
+  losses.add('URL');
+  receive({ passedOnce: new Set(['Money']) });
+  t.same(counts, { samples: 2, snapshots: 1 }, 'a class has arrived during the check');
+  receive({ passedOnce: new Set(losses) });
+  take();
+  t.same(counts, { samples: 3, snapshots: 2 });
+  losses.clear();
+  receive({ passedOnce: new Set() });
+  take();
+  t.same(counts, { samples: 3, snapshots: 4 }, 'plain data still needs no check');
   t.end();
 });

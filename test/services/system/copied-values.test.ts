@@ -54,7 +54,7 @@ test('values: a copied error has its name, message, stack, cause and primitive f
   const error = Object.assign(new TypeError('failed', { cause }), fields, {
     config: config(),
     errors: [config().auth],
-    original: new Declined('hunter2'),
+    original: { error: new Declined('hunter2'), config: config() },
     retry: fail,
     promise: Promise.resolve(),
   });

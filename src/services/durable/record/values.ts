@@ -5,7 +5,20 @@
 import { isDeepStrictEqual } from 'node:util';
 import { bytesOf, stringOf } from '../../../../actors/codec/byte-strings.js';
 import { encodeInPool } from '../../../../actors/codec/positional.js';
+import {
+  builtInClassOf,
+  hasPrivateMembers,
+  kindOf,
+  opaqueClassOf,
+  prototypesOf,
+} from '../../../runtime/structured/built-ins.js';
 import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
+import {
+  isTemporalClass,
+  TEMPORAL_ADVICE,
+  temporalOf,
+  temporalText,
+} from '../../../runtime/structured/temporal.js';
 import { ADDRESS, type Address, addressOf } from './address.js';
 import { type Class, type Constants, isPlain } from './constants.js';
 import {
@@ -46,6 +59,8 @@ export interface FlattenOptions {
   dataOf(snapshot: never): unknown;
   /** Each copy of an error keeps about this many bytes; default: no limit. */
   readonly errorBytesMax?: number | undefined;
+  /** Set below cluster version 8, where a Temporal value is refused. */
+  readonly lacksTemporal?: boolean;
   /** Called for each error that is stored as a copy; see `errors.ts`. */
   readonly onCopiedError?: (() => void) | undefined;
 }
@@ -109,6 +124,7 @@ export function displayed(value: unknown, nameOf: (address: Partial<Address>) =>
     if (type === undefined) return it;
     if (typeof type === 'object') return `[actor ${nameOf(type as Partial<Address>)}]`;
     if (type === 'constant') return `[constant ${name}]`;
+    if (isTemporalClass(type)) return temporalOf(type, data as string);
     if (type !== 'error') return copier.copy(data);
     const [, hidden, fields] = data as [unknown, Fields, Fields];
     return Error.prototype.toString.call({ ...hidden, ...fields });
@@ -246,7 +262,7 @@ class GetterCopier extends Copier {
     if (isPlain(value) || isError(value) || this.#constants.nameOf(value)) return value;
     const prototypes = prototypesOf(value);
     const isListed = this.#constants.nameOf(value.constructor) !== undefined;
-    if (isListed ? prototypes.some(hidesState) : prototypes.some(hasMembers)) return value;
+    if (isListed ? hidesState(value) : prototypes.some(hasMembers)) return value;
     const before = this.#getters;
     const copy = Object.setPrototypeOf(this.copyFields(value as Fields), prototypes[0] as object);
     return this.begin(value, this.#getters > before ? copy : value);
@@ -307,6 +323,10 @@ class Flattener extends Copier {
     if (Buffer.isBuffer(value)) return this.#mark(value, 'Buffer', new Uint8Array(value));
     const kind = kindOf(value);
     if (TEXTUAL.has(kind) && isNative(value)) return this.#mark(value, kind, String(value));
+    if (isTemporalClass(builtInClassOf(value))) {
+      if (options.lacksTemporal) return this.#refuse(`a ${kind}`, place, TEMPORAL_ADVICE);
+      return this.#mark(value, kind, temporalText(kind, value));
+    }
     if (isError(value)) return this.#flattenError(value, place);
     return this.#flattenInstance(value, place);
   }
@@ -327,7 +347,7 @@ class Flattener extends Copier {
     const className = type?.name || 'a class';
     const listed = `{ ${className} } in the option 'constants'`;
     const prototypes = prototypesOf(value);
-    const isOpaque = prototypes.some(hidesState);
+    const isOpaque = hidesState(value);
     if (name !== undefined && !isOpaque) {
       this.#checkFields(value, place);
       const outer = this.#owner;
@@ -336,7 +356,7 @@ class Flattener extends Copier {
       this.#owner = outer;
       return marked;
     }
-    if (name === undefined && !prototypes.some(hasMembers)) {
+    if (name === undefined && !prototypes.some(hasMembers) && !opaqueClassOf(value)) {
       warnOnce(`a restored ${className} is a plain object; to keep its class, list ${listed}`);
       return this.copyFields(value as Fields, place);
     }
@@ -450,6 +470,7 @@ function revived(stored: Fields, options: ReviveOptions, copier: Copier): unknow
       return define(define(error, copier.copy(hidden), false), copier.copy(fields), true);
     }
   }
+  if (isTemporalClass(type)) return copier.begin(stored, temporalOf(type, data as string));
   const textual = TEXTUAL.get(type);
   if (textual === undefined) throw new Error(`it holds an unknown '${type}'; upgrade Conclave`);
   return copier.begin(stored, new textual(data as string));
@@ -481,10 +502,6 @@ function needsCopy(value: unknown): boolean {
   return typeof value === 'object' || typeof value === 'function' || typeof value === 'symbol';
 }
 
-function kindOf(value: unknown): string {
-  return Object.prototype.toString.call(value).slice('[object '.length, -1);
-}
-
 /** False for an instance of a subclass, such as a `Buffer`. */
 function isNative(value: object): boolean {
   return value.constructor?.name === kindOf(value);
@@ -497,17 +514,8 @@ function isSnapshot(value: object): boolean {
   );
 }
 
-/** The prototypes of an instance, without `Object.prototype`. */
-function prototypesOf(value: object): readonly object[] {
-  if (isPlain(value)) return [];
-  const prototype = Object.getPrototypeOf(value);
-  return [prototype, ...prototypesOf(prototype)];
-}
-
-/** Matches native code, private members, and the helpers that compilers generate for them. */
-const HIDDEN_STATE = /\[native code\]|\.#[\w$]|__classPrivateField|__privateGet/;
-
-/** Whether a class keeps state that its fields do not show. */
-function hidesState(prototype: object): boolean {
-  return HIDDEN_STATE.test(String(prototype.constructor));
+/** Whether an instance keeps state that its fields do not show. */
+function hidesState(value: object): boolean {
+  const lacksClass = prototypesOf(value).some((it) => it.constructor === Object);
+  return lacksClass || opaqueClassOf(value) !== undefined || hasPrivateMembers(value);
 }

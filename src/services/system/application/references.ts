@@ -1,6 +1,8 @@
 /** The application's references to actors, families and members, and the calls that they make. */
+
 import { createHash, randomInt } from 'node:crypto';
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import { failureError } from '../../../runtime/host/failure.js';
@@ -74,6 +76,8 @@ export interface ReferenceOptions {
   readonly caller?: Caller;
   /** Throws while a cluster is short of memory or disk space. */
   readonly assertCapacity?: () => void;
+  /** Decides which values an event may hold. A single server has none. */
+  readonly cluster?: ClusterVersionSource;
 }
 
 export class References {
@@ -84,15 +88,17 @@ export class References {
   readonly #names: SystemNames;
   readonly #placements: ReadonlyMap<Address, CalledDriver>;
   readonly #assertCapacity: ReferenceOptions['assertCapacity'];
+  readonly #cluster: ReferenceOptions['cluster'];
 
   constructor(
     endpoint: Endpoint,
     names: SystemNames,
     placements: ReadonlyMap<Address, CalledDriver>,
-    { isPeer = () => false, caller, assertCapacity }: ReferenceOptions,
+    { isPeer = () => false, caller, assertCapacity, cluster }: ReferenceOptions,
   ) {
     this.caller = caller ?? new Caller(endpoint, randomInt(CALLERS_PER_SLOT));
     this.#assertCapacity = assertCapacity;
+    this.#cluster = cluster;
     this.#endpoint = endpoint;
     this.#names = names;
     this.#placements = placements;
@@ -235,7 +241,12 @@ export class References {
     const key =
       idempotencyKey === undefined ? undefined : callKeyOf(name, idempotencyKey, { method, event });
     const headerBytes = isNumbered ? headerBytesOf(key) : undefined;
-    const body = encodeMessage(KINDS[method], event, { isStrict, mayCreate, headerBytes });
+    const body = encodeMessage(
+      KINDS[method],
+      event,
+      { isStrict, mayCreate, headerBytes },
+      this.#cluster,
+    );
     const message = outgoing(this.#names, { from: APPLICATION, to: name }, body);
     const { to, kind } = message;
     const payload = message.payload as Uint8Array;

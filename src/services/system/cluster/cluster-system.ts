@@ -42,6 +42,7 @@ const DEACTIVATIONS = {
 export class ClusterSystem {
   readonly #store: Store<ShardedTopology>;
   readonly #parts: ModuleParts;
+  readonly #cluster = { clusterVersion: () => this.#store.replicas.system.clusterVersion };
   readonly #name: string;
   readonly #backups: Backups;
   #ports: StorePorts | undefined;
@@ -82,7 +83,7 @@ export class ClusterSystem {
     });
     if (registered.version !== version) {
       const rows = await new Promise<TableRows>((done) => ports.table.readRows(null, done));
-      checkRows(definition, rows, options);
+      checkRows(definition, rows, options, this.#cluster);
     }
     await ports.survey();
     if (this.#leaving !== undefined) throw new ConclaveError('CLOSED', 'the start was aborted');
@@ -113,7 +114,10 @@ export class ClusterSystem {
     const link = () => server.link;
     const remote = { definition, loop: ports.loop, slot, link };
     this.#application = new RemoteApplication(remote);
-    this.#references = remoteReferences(this.#application, remote, assertCapacity);
+    this.#references = remoteReferences(this.#application, remote, {
+      assertCapacity,
+      cluster: this.#cluster,
+    });
     const server: ClusterServer = new ClusterServer(
       { name: this.#name, version, registered },
       {

@@ -1,6 +1,8 @@
 /** Checks the rows of a table against a module, and converts them from and to a data directory. */
+
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import { concatenate } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
 import { snapshotHeadAt } from '../../../../actors/rsm/replicated.js';
@@ -81,12 +83,13 @@ export function checkRows(
   definition: SystemDefinition,
   rows: TableRows,
   options: CheckOptions,
+  cluster?: ClusterVersionSource,
 ): void {
   checkUnclaimedRows(definition, rows, options);
   const drivers = [...persistentDriversOf(definition)];
   for (const [owner, own] of Map.groupBy(drivers, ([driver]) => ownerOf(driver))) {
     const [first, spec] = own[0] as [Address, SystemActor];
-    const loader = new StateLoader(spec, { isDeploy: true, unixMs });
+    const loader = new StateLoader(spec, { isDeploy: true, unixMs, cluster });
     const recordsOf = (driver: Address) => recordsIn(rows.get(driver) ?? []);
     try {
       if (first === owner) {

@@ -2,7 +2,9 @@
  * Loads stored states into the running code, which may have been edited since. `startSystem`, the
  * simulator and `checkDeploy` all decide here whether a record fits. Nothing here writes.
  */
+
 import type { AnyMachineSnapshot } from 'xstate';
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
@@ -52,6 +54,8 @@ export interface LoadOptions {
   readonly isSameCode?: boolean;
   /** See `SystemNames.server`. */
   readonly server?: string;
+  /** Decides which values a migrated state may hold. */
+  readonly cluster?: ClusterVersionSource | undefined;
   /** The time from which new timers count. */
   unixMs(): number;
 }
@@ -226,7 +230,7 @@ export class StateLoader {
       const finishedMs = snapshot.status === 'done' ? record.finishedMs : undefined;
       const { fields } = edit ?? record;
       const state = { snapshot, timers, invokes, finishedMs, version, fields };
-      const bytes = encodeRecord(state, headerBytes);
+      const bytes = encodeRecord(state, headerBytes, this.#options.cluster);
       if (record.fields === undefined && edit !== undefined) this.#noteFilled(edit, missing);
       // The decoded copy shares no object with other members, or with the module.
       const copy = readRecord(bytes);

@@ -13,11 +13,17 @@
  *
  *     ROUTED_MARK | … | event | sender | newline | receiver | length of these three, in two bytes
  */
+
 import type { AnyEventObject } from 'xstate';
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import { encodeInPool } from '../../../../actors/codec/positional.js';
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import type { Failure } from '../../../runtime/host/failure.js';
-import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
+import {
+  decodeStructured,
+  encodeStructured,
+  forCluster,
+} from '../../../runtime/structured/structured.js';
 import { messageOf, type RejectionReason, usage } from '../../../runtime/support/errors.js';
 import { FLAT_BYTES_MAX, writeFlatEvent } from './flat-events.js';
 
@@ -149,13 +155,16 @@ export function encodeMessage(
   kind: SystemMessage['kind'],
   event: AnyEventObject,
   options?: MessageOptions & { readonly headerBytes?: number | undefined },
+  cluster?: ClusterVersionSource,
 ): Uint8Array {
   assertEvent(event);
   let flatBytes: number | undefined;
   let body: Uint8Array = flatEvent;
   try {
     flatBytes = writeFlatEvent(event, flatEvent);
-    if (flatBytes === undefined) body = encodeStructured(event, LOSSLESS, encodeInPool);
+    if (flatBytes === undefined) {
+      body = encodeStructured(event, forCluster(LOSSLESS, cluster), encodeInPool);
+    }
   } catch (error) {
     throw usage(`cannot send the event '${event.type}': ${messageOf(error)}; send plain data`);
   }

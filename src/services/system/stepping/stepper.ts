@@ -5,8 +5,11 @@
  *
  * `test/services/system/generated.system.test.ts` compares the result with `createActor`.
  */
+
 import type { AnyEventObject, AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
+import { visitObjects } from '../../../runtime/structured/visit-objects.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
 import {
   attemptTimeout,
@@ -47,7 +50,7 @@ import { type WithCopies, withCopiedAssignments } from './assignments.js';
 import { type ActorScope, transition } from './fast-path.js';
 import { withFreshContext, withoutWildcards } from './machine-overrides.js';
 import { type NamedTimer, PendingTimers } from './pending-timers.js';
-import { copiedData, visitObjects } from './plain-data.js';
+import { copiedData } from './plain-data.js';
 
 /** A step with more microsteps fails. Otherwise a cycle of transitions would exhaust the memory. */
 const MICROSTEPS_MAX = 100_000;
@@ -98,6 +101,8 @@ export interface InvokeSlots {
 
 export interface StepperHost {
   readonly names: SystemNames;
+  /** Decides which values the actor may send and store. A simulation has none. */
+  readonly cluster?: ClusterVersionSource | undefined;
   /** Performs XState's `log` action. */
   log(name: Address, ...values: unknown[]): void;
   /** The time for timers that keep their deadlines. */
@@ -294,7 +299,8 @@ export class MachineStepper {
    */
   encode(state: ActorState, headerBytes?: number): Uint8Array {
     let hasNewError = false;
-    const record = encodeRecord(state, headerBytes, () => (hasNewError = true));
+    const { cluster } = this.#options.host;
+    const record = encodeRecord(state, headerBytes, cluster, () => (hasNewError = true));
     if (!hasNewError) return record;
     const { context, output, timers, invokes } = readRecord(record);
     const snapshot = Object.assign(this.snapshot, { context, output });
@@ -438,7 +444,12 @@ export class MachineStepper {
       this.#cancelTimers(this.#timers.cancellable(sendId));
     } else if (type === 'xstate.emit') {
       const { event } = params as SendParams;
-      this.#effects?.push({ type: 'emit', event, payload: encodeMessage('event', event) });
+      const { cluster } = this.#options.host;
+      this.#effects?.push({
+        type: 'emit',
+        event,
+        payload: encodeMessage('event', event, undefined, cluster),
+      });
     } else if (type === 'xstate.spawnChild') this.#startChild(params as never);
     else if (type === 'xstate.stopChild') this.#stopChild(params);
     else if (exec === undefined) throw unimplemented('action', type, this.#where);
@@ -485,8 +496,8 @@ export class MachineStepper {
   }
 
   #encode(to: Address, event: AnyEventObject): Uint8Array {
-    const payload = encodeMessage('event', event);
     const { host, name } = this.#options;
+    const payload = encodeMessage('event', event, undefined, host.cluster);
     if (payload.length > STORED_MESSAGE_BYTES_MAX && mayBeReliable(host.names, name, to)) {
       const problem = `the event '${event.type}' exceeds ${STORED_MESSAGE_BYTES_MAX / 2 ** 20} MiB`;
       throw usage(

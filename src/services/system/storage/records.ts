@@ -2,11 +2,17 @@
  * The log records of a persistent actor. A record is a version byte and the whole state after a
  * step, so a restart needs only the last record.
  */
+
 import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import { encodeInPool } from '../../../../actors/codec/positional.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { RECORD_BYTES_MAX } from '../../../runtime/storage/log/actor-log.js';
-import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
+import {
+  decodeStructured,
+  encodeStructured,
+  forCluster,
+} from '../../../runtime/structured/structured.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
 import { hasOverlap } from '../../../runtime/xstate/exclusive-states.js';
 import { nodesOf } from '../../../runtime/xstate/internals.js';
@@ -33,7 +39,13 @@ const wholeErrors = new WeakSet<Error>();
 const STORING = { ...LOSSLESS, wholeErrors };
 /** If a record would be too large, each error in it keeps only about this much. */
 const SHORT_ERRORS = { ...STORING, errorBytesMax: 64 * 1024 };
-const READ_ONLY = { ...STORING, isStrict: false, refusesClasses: false, depthMax: Infinity };
+const READ_ONLY = {
+  ...STORING,
+  isStrict: false,
+  refusesClasses: false,
+  flattens: 'all',
+  depthMax: Infinity,
+} as const;
 
 /** A pending `after`, or a delayed `raise` or `sendTo`. */
 export interface Timer {
@@ -135,6 +147,7 @@ export function versionOf(
 export function encodeRecord(
   state: ActorState,
   headerBytes = 0,
+  cluster?: ClusterVersionSource,
   onCopiedError?: () => void,
 ): Uint8Array {
   const format = state.version?.isBinding ? BINDING_RECORD_VERSION : RECORD_VERSION;
@@ -142,7 +155,12 @@ export function encodeRecord(
   for (const options of [STORING, SHORT_ERRORS]) {
     let record: Uint8Array;
     try {
-      const body = encodeStructured(recordOf(state), options, encodeInPool, onCopiedError);
+      const body = encodeStructured(
+        recordOf(state),
+        forCluster(options, cluster),
+        encodeInPool,
+        onCopiedError,
+      );
       record = withVersion(format, body);
     } catch (error) {
       const rule = 'its context, output, delayed events and invoke inputs must be plain data';
@@ -155,9 +173,16 @@ export function encodeRecord(
 }
 
 /** Encodes a snapshot only for reading. The copy omits functions instead of refusing them. */
-export function encodeSnapshot(snapshot: AnyMachineSnapshot, work?: ActorState): Uint8Array {
+export function encodeSnapshot(
+  snapshot: AnyMachineSnapshot,
+  work?: ActorState,
+  cluster?: ClusterVersionSource,
+): Uint8Array {
   const record = recordOf({ timers: [], invokes: [], ...work, snapshot });
-  return withVersion(RECORD_VERSION, encodeStructured(record, READ_ONLY, encodeInPool));
+  return withVersion(
+    RECORD_VERSION,
+    encodeStructured(record, forCluster(READ_ONLY, cluster), encodeInPool),
+  );
 }
 
 /**

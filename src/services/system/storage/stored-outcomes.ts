@@ -2,6 +2,7 @@
  * Stores the outcome of a promise whose step has failed. Each later start repeats that step, so the
  * promise, which may be a payment, does not run again.
  */
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import { copyData } from '../../../../actors/copy-data.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import {
@@ -34,13 +35,14 @@ export function recordWithOutcomes(
   state: ActorState,
   outcomes: ReadonlyMap<number, StoredOutcome>,
   headerBytes: number,
+  cluster: ClusterVersionSource | undefined,
 ): Uint8Array | undefined {
   const others = state.invokes.filter((_, at) => !outcomes.has(at));
   const settled: Invoke[] = [];
   const encodeWith = (invoke: Invoke): Uint8Array => {
     const later = [...outcomes.keys()].slice(settled.length + 1);
     const invokes = [...others, ...settled, invoke, ...later.map((at) => state.invokes[at])];
-    const record = encodeRecord({ ...state, invokes: invokes as Invoke[] }, headerBytes);
+    const record = encodeRecord({ ...state, invokes: invokes as Invoke[] }, headerBytes, cluster);
     settled.push(invoke);
     return record;
   };

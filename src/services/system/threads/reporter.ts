@@ -2,6 +2,7 @@
 
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import type { AnyMachineSnapshot } from 'xstate';
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { ThreadContext } from '../../../runtime/host/binding.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
@@ -54,8 +55,10 @@ export class Reporter {
   readonly #tickets = new Map<number, () => void>();
   #ticketCount = 0;
   #state: PublishedState | Error | undefined;
+  readonly #cluster: ClusterVersionSource;
 
   constructor(thread: ThreadContext, counters: FeedCounters) {
+    this.#cluster = thread;
     this.#counters = counters;
     thread.onChannel((port) => {
       this.#port = port;
@@ -103,13 +106,13 @@ export class Reporter {
   }
 
   #postChange([number, name, state]: Change): void {
-    this.post({ type: 'changed', number, name, state: reported(state) });
+    this.post({ type: 'changed', number, name, state: this.#reported(state) });
   }
 
   #postInspection(id: number, report: InstanceReport | undefined): void {
     const { state, run } = report ?? {};
     const isLive = state !== undefined && 'snapshot' in state;
-    const encoded = isLive ? reported(state.snapshot, state) : reported(state);
+    const encoded = isLive ? this.#reported(state.snapshot, state) : this.#reported(state);
     this.post({ type: 'inspect', id, state: encoded, run });
   }
 
@@ -149,7 +152,9 @@ export class Reporter {
       this.#isSampled = request.isSampled;
     } else if (request.type === 'read') {
       const { id, name } = request;
-      this.queries.read(name, (state) => this.post({ type: 'read', id, state: reported(state) }));
+      this.queries.read(name, (state) =>
+        this.post({ type: 'read', id, state: this.#reported(state) }),
+      );
     } else if (request.type === 'list') {
       const { id, filter } = request;
       this.queries.list((members) => this.post({ type: 'list', id, members }), filter);
@@ -175,16 +180,16 @@ export class Reporter {
       else this.#watched.delete(request.name);
     }
   }
-}
 
-function reported(state: PublishedState | Error | undefined, work?: ActorState): ReportedState {
-  if (state === undefined || state instanceof Uint8Array) return state;
-  if (state instanceof Error) return { failed: describeFailure(state) };
-  try {
-    return encodeSnapshot(state, work);
-  } catch (error) {
-    // Reading a snapshot must not crash the actor.
-    return { unreadable: describeFailure(error) };
+  #reported(state: PublishedState | Error | undefined, work?: ActorState): ReportedState {
+    if (state === undefined || state instanceof Uint8Array) return state;
+    if (state instanceof Error) return { failed: describeFailure(state) };
+    try {
+      return encodeSnapshot(state, work, this.#cluster);
+    } catch (error) {
+      // Reading a snapshot must not crash the actor.
+      return { unreadable: describeFailure(error) };
+    }
   }
 }
 

@@ -56,6 +56,8 @@ export interface ThreadInput {
   readonly skipsIncompatible: boolean;
   /** The system has `join`; see `cluster/thread-link.ts`. */
   readonly isReplicated: boolean;
+  /** See `Directory.versionCell`. The stored states load before the actor has a thread context. */
+  readonly versionCell: Int32Array;
   readonly deploy: {
     /** 1 once the migrated states are on disk. Until then, a restart migrates again. */
     readonly isStored: Int32Array;
@@ -69,7 +71,13 @@ export interface ThreadInput {
 /** The part of the input that remains once the module has loaded. */
 export type HostInput = Omit<
   ThreadInput,
-  'module' | 'compiled' | 'redirectsOutput' | 'server' | 'skipsIncompatible' | 'isReplicated'
+  | 'module'
+  | 'compiled'
+  | 'redirectsOutput'
+  | 'server'
+  | 'skipsIncompatible'
+  | 'isReplicated'
+  | 'versionCell'
 >;
 
 export const SYSTEM_COUNTERS = {
@@ -139,6 +147,7 @@ export function threadHost(
       if (thread.isObserved()) thread.shownChanged(name, { before, event, after, effects });
     },
     names,
+    cluster: thread,
     links: linkHostOf(drivers, input, context),
     callMarks: input.callMarks,
     newInvokeKey: () => randomUUID(),

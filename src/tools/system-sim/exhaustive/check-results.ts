@@ -5,9 +5,9 @@
 
 import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { visitObjects } from '../../../runtime/structured/visit-objects.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemCheck } from '../../../services/system/define.js';
-import { visitObjects } from '../../../services/system/stepping/plain-data.js';
 import type { Invoke } from '../../../services/system/storage/records.js';
 import { goalResult, runCheck } from '../../sim/run-check.js';
 import { actorOf } from '../families.js';

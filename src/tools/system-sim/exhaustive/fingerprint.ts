@@ -1,5 +1,11 @@
 /** Turns the user's data into a text, so that the search recognizes a state that it has seen. */
-import { builtInClassOf } from '../../../runtime/structured/structured-writer.js';
+import { SENDER } from '../../../../actors/copy-data.js';
+import {
+  builtInClassOf,
+  hasPrivateMembers,
+  isError,
+} from '../../../runtime/structured/built-ins.js';
+import { isTemporalClass, temporalText } from '../../../runtime/structured/temporal.js';
 import { nameOfPeer, senderIfAny } from '../../../services/system/messaging/peers.js';
 import type { Constants } from './constants.js';
 
@@ -60,13 +66,14 @@ function objectText(value: object, walk: Walk, depth: number): string {
     // `self` differs from another reference to the actor only in its hidden methods.
     const isSelf = nameOfPeer(value) !== undefined && 'getSnapshot' in value;
     const origin = isSelf ? 'self' : (senderIfAny(value as never) ?? '');
-    return `{${origin} ${fieldsText(value, walk, depth)}}`;
+    return `${prototype === null ? 'bare' : ''}{${origin} ${fieldsText(value, walk, depth)}}`;
   }
-  if (prototype === Array.prototype) {
-    let text = '[';
-    for (const part of value as unknown[]) text += `${textOf(part, walk, depth + 1)},`;
-    return `${text}]`;
-  }
+  if (prototype === Array.prototype) return arrayText(value as unknown[], walk, depth);
+  if (isError(value)) return `error${textOf(partsOfError(value, walk), walk, depth + 1)}`;
+  const name = builtInClassOf(value);
+  // The keys of a typed array are its positions.
+  const [added] = name === undefined || ArrayBuffer.isView(value) ? [] : Object.keys(value);
+  if (added !== undefined) refuse(walk, `a ${name} with the added property '${added}'`);
   if (prototype === Map.prototype || prototype === Set.prototype) {
     const isMap = prototype === Map.prototype;
     const texts: string[] = [];
@@ -76,26 +83,60 @@ function objectText(value: object, walk: Walk, depth: number): string {
     });
     return `${isMap ? 'Map' : 'Set'}[${walk.order === 'kept' ? texts : texts.sort()}]`;
   }
-  return `${value.constructor?.name}(${textOf(contentsOf(value, walk), walk, depth + 1)})`;
+  return `${value.constructor?.name}(${textOf(contentsOf(value, name, walk), walk, depth + 1)})`;
 }
 
+function arrayText(array: readonly unknown[], walk: Walk, depth: number): string {
+  let text = '[';
+  let count = 0;
+  for (let at = 0; at < array.length; at++) {
+    const isHole = array[at] === undefined && !(at in array);
+    if (!isHole) count++;
+    text += isHole ? ',' : `${textOf(array[at], walk, depth + 1)},`;
+  }
+  if (Object.values(array).length === count) return `${text}]`;
+  // An array can have named fields too, such as the groups of a match.
+  return `${text}]${textOf(Object.entries(array).slice(count), walk, depth + 1)}`;
+}
+
+/** Refuses the properties that the search's copies of an object would lack or change. */
 function fieldsText(object: object, walk: Walk, depth: number): string {
   let text = '';
-  for (const key in object) {
-    text += `${key.length}"${key}${textOf(Reflect.get(object, key), walk, depth + 1)},`;
+  const fields = Object.keys(object);
+  for (const key of fields) {
+    const { value, get } = Object.getOwnPropertyDescriptor(object, key) as PropertyDescriptor;
+    if (get !== undefined) refuse(walk, `the getter '${key}'`);
+    text += `${key.length}"${key}${textOf(value, walk, depth + 1)},`;
   }
-  return text;
+  const keys = Reflect.ownKeys(object);
+  if (keys.length === fields.length || nameOfPeer(object) !== undefined) return text;
+  const visible: PropertyKey[] = [...fields, SENDER];
+  const hidden = keys.find((key) => !visible.includes(key));
+  return hidden === undefined ? text : refuse(walk, `the hidden property '${String(hidden)}'`);
 }
 
-/** Returns the state of an instance of a built-in class. An error's stack does not count. */
-function contentsOf(object: object, walk: Walk): unknown {
-  if (object instanceof Error) return [object.name, object.message, object.cause, { ...object }];
-  if (object instanceof ArrayBuffer) return new Uint8Array(object).join();
-  if (ArrayBuffer.isView(object)) {
+/** An error's stack does not count. A `DOMException` has its fields in its prototype. */
+function partsOfError(error: Error, walk: Walk): unknown[] {
+  const type = error.constructor?.name;
+  if (hasPrivateMembers(error)) refuse(walk, `an instance of ${type} with private fields`);
+  const keys = new Set<PropertyKey>(['name', 'message', ...Reflect.ownKeys(error)]);
+  for (const key in error) if (typeof Reflect.get(error, key) !== 'function') keys.add(key);
+  keys.delete('stack');
+  const parts = Array.from(keys, (key) => [String(key), Reflect.get(error, key)]);
+  // Two classes may have the same name.
+  return [type, walk.constants?.numberOf(Object.getPrototypeOf(error)), parts];
+}
+
+/** Returns the state of an instance. `name` is the result of `builtInClassOf`. */
+function contentsOf(object: object, name: string | undefined, walk: Walk): unknown {
+  // Steps share a Temporal value like a frozen object, so `===` can find a constant.
+  if (isTemporalClass(name)) return [walk.constants?.numberOf(object), temporalText(name, object)];
+  if (name === 'ArrayBuffer') return new Uint8Array(object as ArrayBuffer).join();
+  if (name !== undefined && ArrayBuffer.isView(object)) {
     return new Uint8Array(object.buffer, object.byteOffset, object.byteLength).join();
   }
-  if (object instanceof RegExp) return [String(object), object.lastIndex];
-  if (builtInClassOf(object) === 'Date') return object.valueOf();
+  if (name === 'RegExp') return [String(object), (object as RegExp).lastIndex];
+  if (name === 'Date') return object.valueOf();
   return refuse(walk, `an instance of ${object.constructor?.name || 'a class'}`);
 }
 

@@ -1,4 +1,6 @@
 /** Formats any value of a user's machine on one line, including values that JSON cannot hold. */
+import { kindOf } from '../../../runtime/structured/built-ins.js';
+import { isTemporalClass } from '../../../runtime/structured/temporal.js';
 import { isStandIn } from './stand-in.js';
 
 /** The rest of a larger value is shown as `…`. */
@@ -13,6 +15,7 @@ export function valueText(root: unknown): string {
     if (typeof value !== 'object' || value === null) return String(value);
     if (parents.includes(value)) return '[circular]';
     if (value instanceof Date) return `Date(${value.toJSON()})`;
+    if (isTemporalClass(kindOf(value))) return `${kindOf(value)}(${value})`;
     if ([Error, RegExp, URL].some((type) => value instanceof type)) return String(value);
     if ('sessionId' in value && 'send' in value && 'id' in value) return `[actor ${value.id}]`;
     const inner = (it: unknown): string => format(it, [...parents, value]);

@@ -2,7 +2,11 @@
 import { type AnyStateMachine, createMachine, type StateValue } from 'xstate';
 import type { Address } from '../../../../../actors/ports.js';
 import { snapshotOf } from '../../../../runtime/xstate/snapshots.js';
-import { type CalledDriver, References } from '../../application/references.js';
+import {
+  type CalledDriver,
+  type ReferenceOptions,
+  References,
+} from '../../application/references.js';
 import { type Asker, REAL_CLOCK, SnapshotReader } from '../../application/snapshot-reader.js';
 import { threadNames } from '../../messaging/addresses.js';
 import { type ActorState, readRecord, stateOf } from '../../storage/records.js';
@@ -14,13 +18,13 @@ import type { RemoteApplication, RemoteParts } from './remote-application.js';
 export function remoteReferences(
   { endpoint, caller, drivers }: RemoteApplication,
   { definition, link }: RemoteParts,
-  assertCapacity: () => void,
+  options: Pick<ReferenceOptions, 'assertCapacity' | 'cluster'>,
 ): References {
   const called = new Map<Address, CalledDriver>();
   for (const [driver, { machine, persist = false }] of drivers) {
     called.set(driver, { reader: new RemoteReader(machine, driver, link), persists: persist });
   }
-  return new References(endpoint, threadNames(definition, ''), called, { caller, assertCapacity });
+  return new References(endpoint, threadNames(definition, ''), called, { caller, ...options });
 }
 
 class RemoteReader extends SnapshotReader {
