@@ -18,6 +18,7 @@ import {
 } from '../../../runtime/support/retry-policy.js';
 import type { Action, Actor, Inspection } from '../../../runtime/xstate/internals.js';
 import { runPlainAction } from '../../../runtime/xstate/plain-action.js';
+import { refusingUnknownDelays, watchDelays } from '../../../runtime/xstate/unknown-delays.js';
 import type { SystemActor } from '../define.js';
 import { mayBeReliable, type SystemNames } from '../messaging/addresses.js';
 import {
@@ -183,6 +184,7 @@ export class MachineStepper {
   }
 
   get state(): ActorState {
+    watchDelays(options.spec.machine);
     const { snapshot } = this;
     const timers = [...this.timers.values()];
     const invokes = [...this.#invokes.keys()];
@@ -372,8 +374,9 @@ export class MachineStepper {
     this.hasTakenTransition = false;
     this.hasUnhandledError = false;
     try {
-      if (this.#withCopies === undefined) this.#complete(begin);
-      else this.#withCopies(() => this.#complete(begin));
+      const complete = (): void => this.#complete(begin);
+      if (this.#withCopies === undefined) refusingUnknownDelays(complete);
+      else this.#withCopies(() => refusingUnknownDelays(complete));
     } catch (error) {
       this.#ownEvents.length = 0;
       this.#deferredEvents = undefined;
