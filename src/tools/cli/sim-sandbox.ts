@@ -13,6 +13,7 @@ import net from 'node:net';
 import threads from 'node:worker_threads';
 import { usage } from '../../runtime/support/errors.js';
 import { setSandbox, type UserStep } from '../sim/user-steps.js';
+import { forbidDatabaseChanges } from './sim-sandbox-sqlite.js';
 
 /** Each also has a `Sync` variant, and most have one in `fs.promises`. */
 const FILE_CHANGES = [
@@ -31,16 +32,18 @@ type Forbid = (owner: object, names: string[], deed: string, applies?: Test) => 
 export function installSandbox(onAttempt: (error: Error) => void): void {
   const steps = new AsyncLocalStorage<UserStep | undefined>();
   setSandbox((step, work) => steps.run(step, work));
+  const isInStep = (): boolean => steps.getStore() !== undefined;
+  const refuse = (deed: string): never => {
+    const error = refusalOf(steps.getStore() as UserStep, deed);
+    onAttempt(error);
+    throw error;
+  };
   const forbid: Forbid = (owner, names, deed, applies = () => true) => {
     for (const name of names) {
       const original: unknown = Reflect.get(owner, name);
       if (typeof original !== 'function') continue;
       const check = (args: unknown[], self?: unknown): void => {
-        const step = steps.getStore();
-        if (step === undefined || !applies(args, self)) return;
-        const error = refusalOf(step, deed);
-        onAttempt(error);
-        throw error;
+        if (isInStep() && applies(args, self)) refuse(deed);
       };
       const traps: ProxyHandler<typeof original> = {
         apply: (target, self, args) => {
@@ -57,6 +60,7 @@ export function installSandbox(onAttempt: (error: Error) => void): void {
   };
   forbidConnections(forbid);
   forbidFileChanges(forbid);
+  forbidDatabaseChanges({ isInStep, refuse });
   const starts = ['spawn', 'exec', 'execFile'].flatMap(withSync);
   forbid(childProcess, [...starts, 'fork'], 'starts a process');
   forbid(threads, ['Worker'], 'starts a thread');
