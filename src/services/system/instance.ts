@@ -386,8 +386,7 @@ export class MachineInstance {
     if (effect.type === 'microstep') return;
     if (effect.type === 'send') driver.send(this.name, effect);
     else if (effect.type === 'setTimer') {
-      // Where turns take time, an attempt's timeout starts with the attempt; see `#invoke`.
-      if (effect.timer.attempt === 'timeout' && driver.host.now !== undefined) return;
+      if (effect.timer.attempt === 'timeout' && mayStartAttemptsLate(driver.host)) return;
       driver.setTimer(this, effect.name, effect.micros);
     } else if (effect.type === 'cancelTimer') driver.cancelTimer(this, effect.name);
     else if (effect.type === 'emit') {
@@ -444,7 +443,8 @@ export class MachineInstance {
         driver.releaseSlot(invoke);
         return;
       }
-      const timeout = host.now && spec.retries && stepper.attemptTimerOf(invoke, 'timeout');
+      const timeout =
+        mayStartAttemptsLate(host) && spec.retries && stepper.attemptTimerOf(invoke, 'timeout');
       if (timeout && this.#stepper === stepper && stepper.isPending(invoke)) {
         driver.setTimer(this, timeout, (stepper.timers.get(timeout) as Timer).delayMicros);
       }
@@ -546,4 +546,9 @@ export class MachineInstance {
     const advice = 'to keep all events of a stream, invoke it in a parent state';
     host.reportDrop(`${dropped}, because the machine has left that invoke's state; ${advice}`);
   }
+}
+
+/** With such a host, an attempt's timeout starts with the attempt, and not with its step. */
+function mayStartAttemptsLate({ now, slots }: MachineHost): boolean {
+  return now !== undefined || slots !== undefined;
 }

@@ -192,6 +192,11 @@ export class AimedFaults implements FaultHooks {
     if (!isSlow) proceed();
   }
 
+  /** On threads, an attempt waits for its step's sync and for `concurrency`. */
+  onAttempt(actor: Address, invoke: string, proceed: () => void): void {
+    this.onInvoke(actor, `its turn to run ${invoke}, so the timeout starts late`, proceed);
+  }
+
   #onArrival(envelope: Envelope, id: number, arrive: () => void): void {
     const deliver = (): void => {
       narrateArrival(this.#sim, envelope);

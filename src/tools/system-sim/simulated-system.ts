@@ -23,7 +23,7 @@ import { Checks } from './checks.js';
 import { EPOCH_MS } from './clock.js';
 import { DeployLoader } from './deploy-loader.js';
 import { actorOf, hasRestartSteps, isFamily, laneOf, simulatedNames, specsOf } from './families.js';
-import type { FaultHooks } from './fault-hooks.js';
+import { type FaultHooks, lateAttempts } from './fault-hooks.js';
 import { Linearizability } from './linearizability.js';
 import { ReliableQueues } from './reliable-queues.js';
 import { narrateLosses } from './story.js';
@@ -230,8 +230,13 @@ export class SimulatedSystem {
       onMicrostep: (event, transitions) => run.coverage.noteEvent(event.type, transitions),
       run: (name, step, event) => this.#step(name, event, () => withGlobals(step)),
       invoke: (name, invoke, listener) => {
-        return this.stubs.start({ name, spec, context, invoke, listener, random: stubRandom });
+        const onCleanupError = (error: unknown): void => {
+          this.#reportException(name, `the cleanup of '${invoke.id}' threw`, error);
+        };
+        const start = { name, spec, context, invoke, listener, random: stubRandom, onCleanupError };
+        return this.stubs.start(start);
       },
+      ...(this.#faults?.onAttempt && { slots: lateAttempts(this.#faults, context.name, spec) }),
       checkLateSend: (name) => {
         if (this.stubs.isRunning) return;
         const problem = `the actor '${name}' uses self.send() after its step`;
@@ -245,8 +250,8 @@ export class SimulatedSystem {
         if (this.#recovering.delete(name)) this.#check();
       },
       emit: (name, payload) => this.linearizability?.onEmit(name, payload),
+      reportException: (...report) => this.#reportException(...report),
       // The exception has already failed the run.
-      reportException: () => {},
       publishFailure: () => {},
       reportDrop: (message) => {
         if (!this.queues.isHandling(context.name)) sim.narrate(context.name, `has ${message}`);
@@ -290,6 +295,14 @@ export class SimulatedSystem {
       run.violate('exception', `${name}: ${run.errorText(error)}`, [name]);
       throw error;
     }
+  }
+
+  /** Each exception that threads would report fails the run. That of a step has already done so. */
+  #reportException(name: Address, problem: string, error: unknown): void {
+    const run = this.#run;
+    if (this.#sim.violations.length > 0 || !run.isChecked) return;
+    this.#sim.narrate(name, `reports an exception: ${problem}`);
+    run.violate('exception', `${name}: ${problem}: ${run.errorText(error)}`, [name]);
   }
 
   #noteRemoval(member: Address): void {

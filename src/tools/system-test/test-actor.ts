@@ -164,24 +164,32 @@ export class TestActor {
     const random = stream(context.incarnation, `machine ${context.name}`);
     const withGlobals = monitor.globalsOf(context.name, random);
     const timers = { ...context, after: scheduler.after } as SimPortContext;
+    /** The exception of the last step, which the monitor has already got. */
+    let stepErrors: unknown[] = [];
+    const reportException: PartitionHost['reportException'] = (name, problem, error) => {
+      host.reportException(name, problem, error);
+      if (stepErrors.includes(error)) return;
+      monitor.fail('APP', `${problem} in '${name}': ${messageOf(error)}`, error);
+    };
     return {
       ...host,
+      reportException,
       links: { ...(host.links as LinkHost), probes: false },
       monotonicMs: () => scheduler.now() / 1000,
       unixMs: scheduler.unixMs,
       run: (name, step, event) => {
+        stepErrors = [];
         try {
           return withGlobals(() => monitor.step(name, step));
         } catch (error) {
+          stepErrors = [error];
           monitor.threw(name, event, error);
           throw error;
         }
       },
       invoke: (name, invoke, listener) => {
         const onCleanupError = (error: unknown): void => {
-          const problem = `the cleanup of '${invoke.id}' threw`;
-          host.reportException(name, problem, error);
-          monitor.fail('APP', `${problem} in '${name}': ${messageOf(error)}`, error);
+          reportException(name, `the cleanup of '${invoke.id}' threw`, error);
         };
         const start = { name, spec, context: timers, invoke, listener, random, onCleanupError };
         return stubs.start(start);

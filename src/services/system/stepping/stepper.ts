@@ -58,6 +58,9 @@ const MICROSTEPS_MAX = 100_000;
 /** About 35 years. A longer delay, such as `Infinity`, is cut to this. */
 export const DELAY_MICROS_MAX = 2 ** 50;
 
+/** The start of the name of the timer for an attempt's `timeoutMs`, and of its event's type. */
+export const ATTEMPT_TIMEOUT = 'conclave.timeout.';
+
 /** One key for a whole machine would stand for all of its payments. */
 const NO_KEY = {
   get(): never {
@@ -114,7 +117,7 @@ export interface StepperHost {
   reportException?(name: Address, message: string, error: unknown): void;
   /** Returns the idempotency key of a new invoke. Without this, invokes have no keys. */
   newInvokeKey?(name: Address): string;
-  /** Applies `concurrency`. A simulation has no limits, because its promises take no capacity. */
+  /** Applies `concurrency`. A seed has no limits, but uses this to start attempts late. */
   readonly slots?: InvokeSlots;
   /** Receives each microstep, even if no transition takes its event. */
   onMicrostep?(event: AnyEventObject, transitions: readonly AnyTransitionDefinition[]): void;
@@ -181,10 +184,10 @@ export class MachineStepper {
     this.#options = options;
     this.#scope = this.#createScope() as never;
     this.#withCopies = withCopiedAssignments(options.spec.machine);
+    watchDelays(options.spec.machine);
   }
 
   get state(): ActorState {
-    watchDelays(options.spec.machine);
     const { snapshot } = this;
     const timers = [...this.timers.values()];
     const invokes = [...this.#invokes.keys()];
@@ -595,7 +598,7 @@ export class MachineStepper {
   }
 
   #setAttemptTimer({ id }: Invoke, attempt: 'next' | 'timeout', delayMs: number): void {
-    const event = { type: `conclave.${attempt === 'next' ? 'retry' : 'timeout'}.${id}` };
+    const event = { type: (attempt === 'next' ? 'conclave.retry.' : ATTEMPT_TIMEOUT) + id };
     const delayMicros = delayMicrosOf(event.type, delayMs);
     const fixed = { id: undefined, to: undefined, isCancellable: false };
     this.#setTimer({ event, delayMicros, ...fixed, invoke: id, attempt });

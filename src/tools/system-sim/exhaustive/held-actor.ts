@@ -4,6 +4,7 @@ import type { ActorPorts, Address, Input, Micros, TimersPort } from '../../../..
 import type { ActorBinding, PortContext } from '../../../runtime/host/binding.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 import type { PartitionHost } from '../../../services/system/host.js';
+import { ATTEMPT_TIMEOUT } from '../../../services/system/stepping/stepper.js';
 import type { SimPortContext } from '../../sim/sim-ports.js';
 import type { Simulation } from '../../sim/simulation.js';
 import type { StubStage } from '../fault-hooks.js';
@@ -22,6 +23,8 @@ export interface HeldTimer {
   readonly due: Micros;
   /** The path's time for this timer may be off by this much. */
   readonly slack: Micros;
+  /** The timeout of an attempt starts with the attempt, so `due` is only its earliest time. */
+  readonly mayStartLate: boolean;
   isReportedLate?: boolean;
 }
 
@@ -95,7 +98,8 @@ export class HeldActor implements TimersPort {
 
   set(name: string, micros: Micros, instance = this.name): void {
     const slack = 1 + (this.#hasJitter ? JITTER_SHARE * micros : 0);
-    const timer = { instance, name, due: this.#sim.now + micros, slack };
+    const mayStartLate = name.startsWith(ATTEMPT_TIMEOUT);
+    const timer = { instance, name, due: this.#sim.now + micros, slack, mayStartLate };
     this.timers.set(keyOfTimer(timer), timer);
     if (this.#cancels !== undefined) this.#arm(timer);
   }

@@ -150,6 +150,10 @@ export class LocalSteps {
       ...rejectionReporter(attempt.tools, 'the exhaustive search'),
       names: simulatedNames(attempt.system),
       log: () => {},
+      // The step then counts as one that throws, and the replay reports the exception.
+      reportException: (_, problem) => {
+        throw new Error(problem);
+      },
       unixMs: () => EPOCH_MS,
       onMicrostep: (event, transitions) => attempt.coverage.noteEvent(event.type, transitions),
       ...(attempt.model.readsKeys && { newInvokeKey: (name) => invokeKey(name, ++this.#keyCount) }),
@@ -433,7 +437,10 @@ export function changesNothing({ local, timers, invokes }: Outcome, before: Loca
   return timers.every(({ was }, at) => was === at) && invokes.every((was, at) => was === at);
 }
 
-/** Such a timer starts again with its attempt, so it is never overdue at a restart. */
+/**
+ * Such a timer starts with its attempt, which may be long after its step. It therefore holds back
+ * no other timer, and is never overdue at a restart.
+ */
 export function isAttemptTimeout({ state }: Local, at: number): boolean {
   return [...state.timers.values()][at]?.attempt === 'timeout';
 }

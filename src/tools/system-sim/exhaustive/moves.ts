@@ -8,6 +8,7 @@ import {
   changesNothing,
   type Input,
   isAttemptTimeout,
+  type Local,
   type LocalSteps,
   type Outcome,
   START,
@@ -200,18 +201,20 @@ export class Moves {
 
   *#timeouts(node: Node): Generator<Move> {
     if (node.isDown) return;
-    for (const { at } of this.#nextTimers(node.timers)) {
+    for (const { at } of this.#nextTimers(node.local, node.timers)) {
       const input = { kind: 'timer', at } as const;
       yield* this.#take(node, input, input);
     }
   }
 
   /** Returns the timers that can fire next. With deadlines, such a timer must be due. */
-  #nextTimers(timers: readonly PendingTimer[]): PendingTimer[] {
+  #nextTimers(local: Local, timers: readonly PendingTimer[]): PendingTimer[] {
     const { isTimed } = this.#parts.attempt.model;
     return timers.filter(({ wait }, index) => {
       if (isTimed && wait > 0) return false;
-      return !timers.slice(0, index).some((earlier) => earlier.wait <= wait);
+      return !timers.slice(0, index).some((earlier) => {
+        return earlier.wait <= wait && !isAttemptTimeout(local, earlier.at);
+      });
     });
   }
 
@@ -289,7 +292,7 @@ export class Moves {
     const left = down.timers.filter(({ at }) => {
       return !overdue.includes(at) && !isAttemptTimeout(down.local, at);
     });
-    const next = nodes.keepsDeadlines(down.local) ? this.#nextTimers(left) : [];
+    const next = nodes.keepsDeadlines(down.local) ? this.#nextTimers(down.local, left) : [];
     const input = { kind: 'start', overdue } as const;
     if (!attempt.model.isTimed || next.length === 0) yield* this.#take(down, input, input);
     // Many timers have too many orders.

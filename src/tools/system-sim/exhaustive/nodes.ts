@@ -37,7 +37,7 @@ export interface NodeParts {
   readonly isStored: boolean;
   /** The ids of the limited requests that the actor has handled, in order, with repetitions. */
   readonly requested: readonly number[];
-  /** A timer cannot fire before an earlier one in this list that has no longer to wait. */
+  /** A timer cannot fire before an earlier one that has no longer to wait; see reduction 8. */
   readonly timers: readonly PendingTimer[];
   /** In the order of the local state. */
   readonly invokes: readonly PendingInvoke[];

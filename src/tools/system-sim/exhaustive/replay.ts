@@ -229,7 +229,9 @@ class Replay {
     const timers = all.filter((it) => it.instance === instance);
     const timer = timers[position];
     if (timer === undefined) return void this.#refuse('misfit', `${instance} has no such timer`);
-    const isFirst = timers.every(({ due, slack }) => due + slack >= timer.due - timer.slack);
+    const isFirst = timers.every(({ due, slack, mayStartLate }) => {
+      return mayStartLate || due + slack >= timer.due - timer.slack;
+    });
     const early = timer.due - this.#sim.now;
     if (!isFirst || early > timer.slack) this.#refuse('timing', `a timer of ${instance} is early`);
     else actor.fire(timer);
@@ -347,11 +349,12 @@ class Replay {
       for (const timer of timers.values()) {
         const text = `timer (${eventName(timer.name.replace(/#[^#]*$/, ''))})`;
         const late = sim.now - timer.due;
-        if (isTimely && late > timer.slack)
+        if (isTimely && late > timer.slack && !timer.mayStartLate)
           this.#refuse('timing', `the ${text} of ${timer.instance} is late`);
         if (late <= LATE_MICROS || timer.isReportedLate) continue;
         timer.isReportedLate = true;
-        this.#report(timer.instance, `stalls, so its ${text} is late`);
+        const cause = timer.mayStartLate ? 'starts an attempt late' : 'stalls';
+        this.#report(timer.instance, `${cause}, so its ${text} is late`);
       }
     }
   }

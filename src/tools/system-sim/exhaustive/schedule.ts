@@ -29,6 +29,8 @@ type Constraint = readonly [later: number, earlier: number, micros: Micros];
 interface SetTimer {
   readonly setBy: number;
   readonly micros: Micros;
+  /** The timeout of an attempt may start late, so it holds back no other move. */
+  readonly mayStartLate: boolean;
 }
 interface SentMessage {
   readonly message: Message;
@@ -153,8 +155,9 @@ export class Schedule {
     for (const [other, { crashingSince, storedSince, timers, tasks }] of this.#actors.entries()) {
       const { isTimely, stubMicrosMax } = this.#attempt.rules.actor(other);
       if (!this.#ownerOf(other).isUp || !isTimely) continue;
-      for (const { setBy, micros } of storedSince === undefined ? timers : [])
-        this.#constraints.push([setBy, index, -micros]);
+      for (const { setBy, micros, mayStartLate } of storedSince === undefined ? timers : []) {
+        if (!mayStartLate) this.#constraints.push([setBy, index, -micros]);
+      }
       const waiting = [
         ...tasks.flatMap((it) => it?.askedBy ?? []),
         crashingSince ?? storedSince ?? index,
@@ -250,7 +253,7 @@ export class Schedule {
   #restartTimers(actor: number, overdue: readonly number[], index: number): void {
     const own = this.#actors[actor] as Tracked;
     if (!keepsDeadlines(this.#attempt.specs[actor] ?? {}) && own.local?.expiry === undefined) {
-      own.timers = own.timers.map(({ micros }) => ({ setBy: index, micros }));
+      own.timers = own.timers.map((timer) => ({ ...timer, setBy: index }));
       return;
     }
     for (const [at, { setBy, micros }] of own.timers.entries()) {
@@ -266,7 +269,7 @@ export class Schedule {
     this.#constraints.push([index, setBy, micros]);
     for (const [position, other] of timers.entries()) {
       const margin = position < at ? MARGIN_MICROS : 0;
-      if (position !== at)
+      if (position !== at && !other.mayStartLate)
         this.#constraints.push([other.setBy, setBy, micros - other.micros + margin]);
     }
     return index;
@@ -277,7 +280,9 @@ export class Schedule {
     const owner = this.#ownerOf(local.actor);
     const { tasks } = own;
     own.local = local;
-    own.timers = timers.map(({ was, micros }) => own.timers[was] ?? { setBy: index, micros });
+    own.timers = timers.map(({ was, micros }, at) => {
+      return own.timers[was] ?? { setBy: index, micros, mayStartLate: isAttemptTimeout(local, at) };
+    });
     own.orphans.push(...notRun(tasks.filter((_, at) => !invokes.includes(at))));
     own.tasks = invokes.map((was, at) => {
       if (tasks[was] !== undefined) return tasks[was];

@@ -32,6 +32,8 @@
  *
  * With `retries`, the backoff and the timeout of an attempt are timers. An attempt that times out
  * is an abandoned invoke. Idempotency keys are a part of the state only once a stub reads one.
+ * On threads, an attempt and its timeout start only after the step's sync, and after the wait for
+ * `concurrency`. The model has no such limit. Instead, a timeout holds back no other timer.
  *
  * A message or a request to an absent member creates it in the same move, as in `Partition`. With
  * `membersMax`, the transition counts the members, and allows either that move or a refusal. No
@@ -73,9 +75,9 @@
  *    memory nor the clock. The machine ignores the result, so the stub can change only the memory.
  *    A stub that reads the clock might read the memory at a later time.
  * 8. Time is left out, so a timer may fire at any moment, except before an older timer of its actor
- *    whose delay is no longer. Every real run has that order, so this only adds runs. The search
- *    starts again with deadlines if the code reads the clock, or if the simulator refuses a finding
- *    for its timing.
+ *    whose delay is no longer, unless that is an attempt's timeout. Every real run has that order,
+ *    so this only adds runs. The search starts again with deadlines if the code reads the clock, or
+ *    if the simulator refuses a finding for its timing.
  * 9. A check runs once for each combination of the fields that it reads (`check-memo.ts`). The
  *    other fields cannot change its result.
  * 10. Two memories that differ only in the order of a map or a set count as one. Only an iteration

@@ -40,7 +40,7 @@ export function blueprintSystem(
   blueprint: Blueprint,
   isAllowed: (situation: string) => boolean,
 ): SystemDefinition {
-  const { feature, membersMax, expiry, outside, lossy = true } = blueprint;
+  const { feature, membersMax, expiry, outside, retries, lossy = true } = blueprint;
   const [member] = blueprint.actors.filter(({ isMember }) => isMember);
   const specOf = (plan: ActorPlan, at: number) => {
     const { persist = false, keepDeadlines = false } = plan;
@@ -50,7 +50,9 @@ export function blueprintSystem(
       now,
       addressOf: (name) => addressOf(blueprint, name),
     });
-    return { machine, persist, keepDeadlines };
+    const hasRetries = retries && plan.states.some(({ invoke }) => invoke);
+    const options = hasRetries && { retries: { work: retryOptionsOf(retries) } };
+    return { machine, persist, keepDeadlines, ...options };
   };
   const actors = blueprint.actors.flatMap((it, at) =>
     it.isMember ? [] : [[it.name, specOf(it, at)]],
@@ -61,6 +63,7 @@ export function blueprintSystem(
     faults: { ...NONE, ...blueprint.faults },
     memory: firstMemory,
     stubs: { work: feature === 'choose' ? chosenWork : work },
+    ...(retries && { concurrency: { work: 1 } }),
     ...(member && {
       families: {
         [FAMILY]: { ...specOf(member, 1), membersMax, expireAfterMs: expiry && expiry * TICK_MS },
@@ -71,6 +74,19 @@ export function blueprintSystem(
     invariant: checkOf(blueprint, isAllowed),
   };
   return defineSystem(config);
+}
+
+function retryOptionsOf(retries: NonNullable<Blueprint['retries']>): object {
+  const { maxAttempts, timeoutTicks, backoffTicks, throwing } = retries;
+  const fail = (): never => {
+    throw new Error('the option has thrown');
+  };
+  return {
+    maxAttempts,
+    timeoutMs: timeoutTicks * TICK_MS,
+    backoff: () => backoffTicks * TICK_MS,
+    ...(throwing && { [throwing]: fail }),
+  };
 }
 
 function addressOf({ actors }: Blueprint, name: string): string {

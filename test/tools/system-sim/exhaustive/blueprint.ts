@@ -90,6 +90,7 @@ export const FEATURES = [
   'restarts',
   'choose',
   'within',
+  'retries',
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 
@@ -109,6 +110,14 @@ export interface Blueprint {
   readonly expiry?: number;
   /** A situation with these facts fails `within`. */
   readonly outside?: string;
+  /** The option of all invokes, with times in ticks. They also have a `concurrency` of 1. */
+  readonly retries?: {
+    readonly maxAttempts: number;
+    readonly timeoutTicks: number;
+    readonly backoffTicks: number;
+    /** This function of the option throws. The naive search only notes that it is called. */
+    readonly throwing?: 'isRetryable' | 'backoff';
+  };
 }
 
 export interface BlueprintMemory {
@@ -168,6 +177,7 @@ export function generateWith(feature: Feature, seed: number): Blueprint {
   if (feature === 'members') return withMembers(blueprint, random);
   if (feature === 'expiry') return withExpiry(withMembers(blueprint, random), random);
   if (feature === 'restarts') return withMembers(withRestarts(blueprint, random), random);
+  if (feature === 'retries') return withRetries(blueprint, 2 - (seed % 2), random);
   if (feature === 'within') {
     return { ...blueprint, feature, outside: `${random.pick(['a', 'b'])}=${random.uniform(1, 2)}` };
   }
@@ -272,6 +282,29 @@ function withRestarts({ actors, faults, ...blueprint }: Blueprint, random: Prng)
   const b = { ...plan, persist: true, states };
   const a = { name: 'a', persist: true, states: [{}] };
   return { ...blueprint, actors: [a, b, { ...b, name: 'c' }], faults: { ...faults, crash: ['b'] } };
+}
+
+/**
+ * The first states of all actors compete for the stub. Each has a timer that is longer than an
+ * attempt's timeout, and that alone leads to the last state.
+ */
+function withRetries(
+  { actors, faults, ...blueprint }: Blueprint,
+  maxAttempts: number,
+  random: Prng,
+): Blueprint {
+  const timeoutTicks = 2;
+  const retries = { maxAttempts, timeoutTicks, backoffTicks: 1 };
+  const invoke = { onDone: { target: 1 }, onError: { target: random.uniform(1, 2) } };
+  const plans = actors.slice(0, 2).map(({ states: [first, ...others], ...plan }) => {
+    const after = { [timeoutTicks + 1]: { target: others.length + 1 } };
+    // A message would often end the state before its attempt has had to wait.
+    const messages = random.bernoulli(1, 3) && first;
+    return { ...plan, states: [{ ...messages, after, invoke }, ...others, {}] };
+  });
+  const delay = random.bernoulli(3, 4) || (faults.delay ?? false);
+  const all = [...plans, ...actors.slice(2)];
+  return { ...blueprint, feature: 'retries', actors: all, faults: { ...faults, delay }, retries };
 }
 
 /** Each member gets a final state, which the message `x` reaches from its first state. */

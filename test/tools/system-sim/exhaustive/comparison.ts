@@ -1,6 +1,7 @@
 /**
  * Compares four views of one blueprint: the exhaustive search with and without its reductions, the
- * naive search, and the seeds of the simulator.
+ * naive search, and the seeds of the simulator. The seeds ignore `concurrency`, so a separate
+ * comparison runs the host of a worker thread.
  */
 import { stream } from '../../../../src/runtime/random/prng.js';
 import type { SystemCheck } from '../../../../src/services/system/define.js';
@@ -9,13 +10,15 @@ import { PreparedRun } from '../../../../src/tools/sim/prepared-run.js';
 import type { Exploration } from '../../../../src/tools/system-sim/exhaustive/exploration.js';
 import { explore } from '../../../../src/tools/system-sim/exhaustive/explore.js';
 import { searchScenario } from '../../../../src/tools/system-sim/scenario.js';
-import { type Blueprint, firstMemory, hasFacts } from './blueprint.js';
+import { testSystem } from '../../../../src/tools/system-test/index.js';
+import { type Blueprint, firstMemory, hasFacts, TICK_MS } from './blueprint.js';
 import { blueprintSystem, checkOf } from './blueprint-system.js';
 import { type NaiveResult, naiveSearch } from './naive-search.js';
 
 /** Some generated systems are infinite, so each search gets only this share of the budget. */
 const BUDGET = 0.008;
 const SEEDS_PER_SYSTEM = 12;
+const ENGINE_ROUNDS = 20;
 const REDUCED = { echoes: true, deadMessages: true };
 const UNREDUCED = { echoes: false, deadMessages: false };
 
@@ -73,6 +76,7 @@ export function compareSearches(blueprint: Blueprint, seed: number): Comparison 
   const forbidden = forbiddenFacts(naive, reduced, seed);
   disagreements.push(...conditionProblems(blueprint, naive, forbidden));
   if (blueprint.feature === 'calls') disagreements.push(...historyProblems(blueprint, naive));
+  if (blueprint.retries) disagreements.push(...throwingOptionProblems(blueprint, naive, seed));
   const verdicts = forbidden.map((facts) => {
     const results = [REDUCED, UNREDUCED].map((it) => survey(blueprint, facts, it));
     for (const result of results) {
@@ -200,6 +204,68 @@ function historyProblems(blueprint: Blueprint, naive: NaiveResult): string[] {
     const problem = problemOf(result, { blueprint, naive }, (it) => !it.isLinearizable);
     return problem === undefined ? [] : `${problem}: linearizable`;
   });
+}
+
+function withThrowingOption(blueprint: Blueprint, seed: number): Blueprint {
+  const throwing = stream(seed, 'throwing').pick(['isRetryable', 'backoff'] as const);
+  return {
+    ...blueprint,
+    ...(blueprint.retries && { retries: { ...blueprint.retries, throwing } }),
+  };
+}
+
+/** The search must fail exactly if a run calls the option. */
+function throwingOptionProblems(blueprint: Blueprint, naive: NaiveResult, seed: number): string[] {
+  const system = blueprintSystem(withThrowingOption(blueprint, seed), () => true);
+  const result = explore(system, { budget: BUDGET });
+  const problem = problemOf(result, { blueprint, naive }, (it) => it.hasRetry);
+  return problem === undefined ? [] : [`${problem}: an option that throws`];
+}
+
+/**
+ * Compares the search with the host of a worker thread, which applies `concurrency` and reports the
+ * exceptions of options. Its promises are slow, so the search gets the fault `delay`, and no other.
+ */
+export async function compareWithEngine(given: Blueprint, seed: number): Promise<string[]> {
+  const blueprint = { ...given, faults: { delay: true } };
+  const throwing = withThrowingOption(blueprint, seed);
+  const [result, throwingResult] = [survey(blueprint), survey(throwing)];
+  const disagreements = new Set<string>();
+  for (let run = 0; run < SEEDS_PER_SYSTEM; run++) {
+    const { situations } = await runEngine(blueprint, 1000 * seed + run);
+    const missed = [...situations].find((it) => !result.situations.has(it));
+    if (missed && isComplete(result)) disagreements.add(`only the engine found: ${missed}`);
+    const { exceptions, hasFailed } = await runEngine(throwing, 1000 * seed + run);
+    if (hasFailed !== exceptions > 0) disagreements.add('testSystem misjudges an exception');
+    if (exceptions > 0 && throwingResult.end === 'finished') {
+      disagreements.add('only the engine reports an exception');
+    }
+  }
+  return [...disagreements];
+}
+
+/** Runs `testSystem`, in which each promise takes a random time. */
+async function runEngine(blueprint: Blueprint, seed: number) {
+  const random = stream(seed, 'engine');
+  const situations = new Set<string>();
+  const definition = blueprintSystem(blueprint, (situation) => situations.add(situation).size > 0);
+  const pending: (() => void)[] = [];
+  const work = async (tools: never): Promise<unknown> => {
+    await new Promise<void>((resolve) => pending.push(resolve));
+    return definition.stubs?.['work']?.(tools);
+  };
+  const system = testSystem(definition, { stubs: { work } } as never);
+  let hasFailed = false;
+  const noteFailure = (): void => {
+    hasFailed = true;
+  };
+  for (let round = 0; round < ENGINE_ROUNDS; round++) {
+    await system.advance(random.uniform(1, TICK_MS)).catch(noteFailure);
+    if (random.bernoulli(1, 4)) pending.splice(random.below(pending.length || 1), 1)[0]?.();
+  }
+  await system.close({ finishPromises: false }).catch(noteFailure);
+  const actors = Object.values(system.health().actors);
+  return { situations, hasFailed, exceptions: actors.reduce((sum, it) => sum + it.exceptions, 0) };
 }
 
 /** `isBroken` says whether a naive search has found a violation of the same check. */

@@ -20,7 +20,7 @@ import {
   generateWith,
   withReliableLinks,
 } from './blueprint.js';
-import { compareSearches, type Verdict } from './comparison.js';
+import { compareSearches, compareWithEngine, type Verdict } from './comparison.js';
 
 suite.setTimeout(300_000);
 
@@ -57,6 +57,12 @@ for (const feature of FEATURES) {
     },
   );
 }
+
+scaledTest('generated systems: the search has all runs under a concurrency limit', async (t) => {
+  for (const seed of seedsOf({ system: 7, extended: 50 })) {
+    t.same(await compareWithEngine(generateWith('retries', seed), seed), [], `seed ${seed}`);
+  }
+});
 
 scaledTest('generated systems: the searches also agree on reliable and mixed links', async (t) => {
   for (const seed of seedsOf({ system: 5, extended: 150 })) {
@@ -267,6 +273,20 @@ const INJECTED_BUGS: Record<string, InjectedBug> = {
     inject(t) {
       replaceMethod(t, Attempt.prototype, 'pick', function (this: Attempt, count) {
         return Math.floor((count * this.uint32()) / 2 ** 32);
+      });
+    },
+  },
+  "an attempt's timeout holds back a longer timer": {
+    seed: 1,
+    feature: 'retries',
+    inject(t) {
+      const { of } = Moves.prototype;
+      replaceMethod(t, Moves.prototype, 'of', function (this: Moves, node, memory) {
+        const lists = of.call(this, node, memory);
+        const counted = lists.counted.filter(({ action }) => {
+          return action.kind !== 'timer' || action.at === node.timers[0]?.at;
+        });
+        return { ...lists, counted };
       });
     },
   },

@@ -34,6 +34,8 @@ interface NaiveTimer {
   readonly send?: SendPlan;
   /** The timer removes a finished member. It also runs while the family is down. */
   readonly isExpiry?: boolean;
+  /** The timer ends an attempt of the invoke, or starts the next one. */
+  readonly attempt?: 'timeout' | 'next';
 }
 
 interface NaiveActor {
@@ -45,7 +47,9 @@ interface NaiveActor {
   /** In the order in which they were set. `left` is negative if a timer is late. */
   timers: NaiveTimer[];
   /** A `stored` invoke starts again after the restart. */
-  invoke: 'none' | 'started' | 'onDone' | 'onError' | 'stored';
+  invoke: 'none' | 'started' | 'onDone' | 'onError' | 'stored' | 'backoff';
+  /** With `retries`, the number of the invoke's attempts that have failed. */
+  failures: number;
   /** The input of a started invoke. */
   input: number;
   /** The inputs of the abandoned invokes whose stubs may still run. */
@@ -82,6 +86,8 @@ export interface NaiveResult {
   readonly isExact: boolean;
   /** Whether all runs that the search has tried are linearizable. */
   readonly isLinearizable: boolean;
+  /** Whether a run has called `isRetryable` and `backoff`. */
+  readonly hasRetry: boolean;
 }
 
 interface NaiveLimits {
@@ -117,15 +123,17 @@ export function naiveSearch(blueprint: Blueprint, limits: NaiveLimits = {}): Nai
   };
   visit(rules.firstWorld());
   for (const text of worlds) {
-    if (worlds.size >= WORLDS_MAX) return { situations, isExact: false, isLinearizable };
+    isExact &&= worlds.size < WORLDS_MAX;
+    if (worlds.size >= WORLDS_MAX) break;
     for (const change of rules.changesOf(JSON.parse(text))) {
       for (const world of rules.resultsOf(text, change)) visit(world);
     }
   }
-  return { situations, isExact, isLinearizable };
+  return { situations, isExact, isLinearizable, hasRetry: rules.hasRetry };
 }
 
 class NaiveRules {
+  hasRetry = false;
   readonly #blueprint: Blueprint;
   readonly #names: readonly string[];
   readonly #isBounded: boolean;
@@ -294,12 +302,27 @@ class NaiveRules {
       };
     }
     if (!this.#mayStep(world, name)) return;
-    if (dueTimerOf(actor) && !this.#isLimited(world, name)) yield (next) => this.#fire(next, name);
+    if (!this.#isLimited(world, name)) {
+      if (dueTimerOf(actor)) yield (next) => this.#fire(next, name);
+      if (mayTimeOut(actor)) yield (next) => this.#endAttempt(next, name, 'onError');
+    }
     if (invoke !== 'onDone' && invoke !== 'onError') return;
-    yield (next) => {
-      actorIn(next, name).invoke = 'none';
-      this.#apply(next, name, this.#stateOf(next, name).invoke?.[invoke]);
-    };
+    yield (next) => this.#endAttempt(next, name, invoke);
+  }
+
+  #endAttempt(world: World, name: string, result: 'onDone' | 'onError'): void {
+    const actor = actorIn(world, name);
+    const { maxAttempts = 1, backoffTicks: ticks = 0 } = this.#blueprint.retries ?? {};
+    abandonInvoke(actor);
+    actor.timers = actor.timers.filter(({ attempt }) => attempt === undefined);
+    if (result === 'onError' && ++actor.failures < maxAttempts) {
+      this.hasRetry = true;
+      actor.invoke = 'backoff';
+      actor.timers.push({ ticks, left: ticks, attempt: 'next' });
+      return;
+    }
+    actor.failures = 0;
+    this.#apply(world, name, this.#stateOf(world, name).invoke?.[result]);
   }
 
   *#crashes(world: World, name: string): Generator<Change> {
@@ -307,7 +330,7 @@ class NaiveRules {
     const crash = (next: World, mode: 'down' | 'dead'): void => {
       if (this.#isBounded) next.cost++;
       for (const actor of group.map((it) => actorIn(next, it))) {
-        const invoke = actor.invoke === 'none' ? 'none' : 'stored';
+        const invoke = hasAttempt(actor) ? 'stored' : actor.invoke;
         abandonInvoke(actor);
         Object.assign(actor, { mode, invoke, outbox: [], isCutOff: undefined });
         const { persist, keepDeadlines } = this.#planOf(name);
@@ -331,7 +354,7 @@ class NaiveRules {
     return this.#names.every((name) => {
       const actor = actorIn(world, name);
       const isBusy = actor.outbox.length > 0 || actor.isCutOff || actor.mode === 'stored';
-      const hasWork = actor.mode === 'up' && (actor.invoke !== 'none' || dueTimerOf(actor));
+      const hasWork = actor.mode === 'up' && (hasAttempt(actor) || dueTimerOf(actor));
       if ((isBusy || hasWork) && !this.#allows('delay', name)) return false;
       return this.#names.every((to) => {
         const mayBeLate = this.#allows('delay', name, to) || this.#linkAllows('reorder', name, to);
@@ -363,6 +386,7 @@ class NaiveRules {
       mode: 'up',
       timers: [],
       invoke: 'none',
+      failures: 0,
       input: 0,
       abandoned: world.actors[name]?.abandoned ?? [],
       isOld: false,
@@ -395,10 +419,11 @@ class NaiveRules {
   #restore(world: World, name: string): void {
     const actor = actorIn(world, name);
     const abandoned = [...actor.abandoned];
+    for (const timer of actor.timers) if (timer.attempt === 'timeout') timer.left = timer.ticks;
     this.#apply(world, name, this.#stateOf(world, name).restored);
     while (dueTimerOf(actor) !== undefined) this.#fire(world, name);
     Object.assign(actor, { mode: 'up', abandoned });
-    if (actor.invoke !== 'none') this.#startInvoke(actor);
+    if (hasAttempt(actor)) this.#startInvoke(actor);
   }
 
   #fire(world: World, name: string): void {
@@ -407,6 +432,7 @@ class NaiveRules {
     const { send, ticks } = timer;
     actor.timers = actor.timers.filter((it) => it !== timer);
     if (timer.isExpiry) Object.assign(actor, { state: -1, count: 0 });
+    else if (timer.attempt === 'next') this.#startInvoke(actor);
     else if (send === undefined)
       this.#apply(world, name, this.#stateOf(world, name).after?.[ticks]);
     else if (send.to === name) this.#receive(world, name, send.type, name);
@@ -466,12 +492,16 @@ class NaiveRules {
     const ticks = isFinal && this.#planOf(name).isMember && this.#blueprint.expiry;
     if (ticks) actor.timers.push({ ticks, left: ticks, isExpiry: true });
     abandonInvoke(actor);
+    actor.failures = 0;
     if (invoke !== undefined) this.#startInvoke(actor);
   }
 
   #startInvoke(actor: NaiveActor): void {
     actor.invoke = 'started';
     actor.input = this.#blueprint.feature === 'inPlace' ? actor.count : 0;
+    const ticks = this.#blueprint.retries?.timeoutTicks;
+    if (ticks === undefined || actor.timers.some(({ attempt }) => attempt === 'timeout')) return;
+    actor.timers.push({ ticks, left: ticks, attempt: 'timeout' });
   }
 
   #send(world: World, from: string, { to, type }: SendPlan): void {
@@ -512,9 +542,22 @@ function linkIn({ links }: World, from: string, to: string): string[] {
   return links[from + to] as string[];
 }
 
-/** Returns the timer that fires next. If two have one deadline, that is the older one. */
-function dueTimerOf({ timers }: NaiveActor): NaiveTimer | undefined {
-  return timers.filter(({ left }) => left <= 0).sort((a, b) => a.left - b.left)[0];
+function hasAttempt({ invoke }: NaiveActor): boolean {
+  return invoke !== 'none' && invoke !== 'backoff';
+}
+
+/** The due timers in the order of their deadlines. If two have one deadline, the older is first. */
+function dueTimersOf({ timers }: NaiveActor): NaiveTimer[] {
+  return timers.filter(({ left }) => left <= 0).sort((a, b) => a.left - b.left);
+}
+
+/** Returns the timer that fires next. An attempt may start late, so its timeout does not count. */
+function dueTimerOf(actor: NaiveActor): NaiveTimer | undefined {
+  return dueTimersOf(actor).find(({ attempt }) => attempt !== 'timeout');
+}
+
+function mayTimeOut(actor: NaiveActor): boolean {
+  return dueTimersOf(actor)[0]?.attempt === 'timeout';
 }
 
 /** More than `COUNT_MAX` runs of the stub with one input have no further effect. */
