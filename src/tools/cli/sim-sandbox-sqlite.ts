@@ -1,7 +1,7 @@
 /**
  * The part of `sim-sandbox.ts` for `node:sqlite`, which writes its files without `node:fs`. During
- * a step, a connection to a file has `PRAGMA query_only`, so SQLite itself tells the writes from the
- * reads. A step may change a database in memory.
+ * a step, a connection to a file has `PRAGMA query_only`, so SQLite itself detects each write.
+ * A step may change a database in memory.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { Patches } from '../../runtime/globals/patches.js';
@@ -12,8 +12,8 @@ export interface StepRule {
   refuse(deed: string): never;
 }
 
-/** The methods of a connection, a statement, a tag store and an iterator that compile or run SQL. */
-const SQL_METHODS = ['exec', 'applyChangeset', 'run', 'get', 'all', 'next', 'setAuthorizer'];
+/** The methods of a connection, a statement, a tag store and an iterator that run SQL. */
+const SQL_METHODS = ['exec', 'applyChangeset', 'run', 'get', 'all', 'next'];
 /** These methods return an object that runs SQL. */
 const SQL_FACTORIES = ['prepare', 'createTagStore', 'iterate'];
 const SQLITE_READONLY = 8;
@@ -26,7 +26,7 @@ export function forbidDatabaseChanges(rule: StepRule): void {
   const { prototype } = sqlite.DatabaseSync;
   const { exec, prepare, setAuthorizer } = prototype;
   const { SQLITE_ATTACH, SQLITE_PRAGMA, SQLITE_IGNORE, SQLITE_OK } = sqlite.constants;
-  /** For each open connection, whether a step used it last, and whether the sandbox has locked it. */
+  /** For each connection, whether a step used it last, and whether this file has locked it. */
   const states = new WeakMap<DatabaseSync, { isInStep: boolean; isLocked: boolean }>();
 
   /** `query_only` does not cover a file that a step attaches, nor the journal mode of a file. */
@@ -52,7 +52,8 @@ export function forbidDatabaseChanges(rule: StepRule): void {
     states.set(database, { isInStep, isLocked });
   };
   const guard = (owner: object, connection?: DatabaseSync): object => {
-    for (const name of [...SQL_METHODS, ...SQL_FACTORIES]) {
+    // The module's own authorizer must replace `authorize`, and not the reverse.
+    for (const name of [...SQL_METHODS, ...SQL_FACTORIES, 'setAuthorizer']) {
       new Patches().intercept(owner, name, (real, self, given) => {
         const database: DatabaseSync = connection ?? self;
         updateLock(database);
