@@ -21,7 +21,7 @@ const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
 const OUT = join(DIST, 'bundles');
 
 /** These modules of the loader import the TypeScript compiler, which no bundle includes. */
-const COMPILER = /\/(diagnosis|sources|typescript)\.js$/;
+const COMPILER = /\/(diagnosis|sources)\.js$/;
 /** Matches `import.meta.url`, except inside a string such as an error message. */
 const IMPORT_META_URL = /(?<!"[^"\n]*)import\.meta\.url/g;
 

@@ -6,7 +6,7 @@
 
 import { dirname } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
-import { importOrCompile } from '../loader/load.js';
+import { loadModule } from '../loader/load.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Directory } from '../router/thread-directory.js';
@@ -46,10 +46,7 @@ interface Crash {
 type Load = (url: string) => Promise<UserModule>;
 
 /** The Piscina task. It never resolves, and ends when the thread is terminated. */
-export default async function runThread(
-  boot: ThreadBoot,
-  load: Load = importOrCompile,
-): Promise<never> {
+export default async function runThread(boot: ThreadBoot, load: Load = loadModule): Promise<never> {
   const thread = new ThreadMain(boot, load);
   await thread.start();
   return new Promise<never>(() => {});

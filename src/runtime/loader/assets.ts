@@ -8,11 +8,6 @@ export const COMPONENT_FILE = /\.(vue|svelte)$/;
 
 let isDrawing = false;
 
-/** True in a thread that loads a module only to draw its machines. */
-export function loadsForDrawing(): boolean {
-  return isDrawing;
-}
-
 /**
  * Makes each such import in this thread return its specifier. This is only for drawing a machine:
  * a job or a simulation that used the specifier as data would give a wrong result.

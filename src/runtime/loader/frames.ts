@@ -1,6 +1,6 @@
 /** Tells a user's code from that of libraries in a stack trace, without loading the compiler. */
 import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { dirname, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { localPath } from '../support/user-module.js';
 
@@ -24,6 +24,14 @@ export function isLibrary(path: string): boolean {
   return isConclave(path) || /[\\/]node_modules[\\/]/.test(path);
 }
 
+/** Whether an imported file is the user's own. The project may itself be installed as a package. */
+export function isOwnImport(path: string, importer: string, specifier: string): boolean {
+  if (!isLibrary(path)) return true;
+  const folders = relative(dirname(importer), path).split(sep);
+  // A relative path, or an entry of `imports` in package.json.
+  return /^[.#]/.test(specifier) && !folders.includes('node_modules') && !isConclave(path);
+}
+
 /** Returns the frames of a stack trace that are in files, the innermost first. */
 export function framesOf(stack: string): SourceLine[] {
   return [...stack.matchAll(FRAME)].map(([, place = '', line]) => {
@@ -33,14 +41,4 @@ export function framesOf(stack: string): SourceLine[] {
 
 export function firstUserFrame(stack: string): SourceLine | undefined {
   return framesOf(stack).find(({ path, line }) => !isLibrary(path) && line > 0 && existsSync(path));
-}
-
-/**
- * Whether a user's code threw the error while Node.js loaded it. Only the calls above the loader
- * count: the stack of a parse error starts with a position too, and ends with the importer's calls.
- */
-export function isThrownByModule(stack: string): boolean {
-  const [aboveLoader = ''] = stack.split(/^ +at .*node:internal\/modules\//m);
-  const calls = aboveLoader.split('\n').filter((line) => /^ +at /.test(line));
-  return firstUserFrame(calls.join('\n')) !== undefined;
 }

@@ -1,45 +1,67 @@
-/** Runs a user's module repeatedly in one thread, each time with its own module variables. */
-import { existsSync, readFileSync } from 'node:fs';
+/**
+ * Runs a user's module repeatedly in one thread, each time with its own module variables. Node.js
+ * never frees a module, and a simulation needs thousands of copies, so this file compiles the
+ * user's files to functions. Call `loadModule` first, which checks the imports.
+ */
+import { existsSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join, relative, sep } from 'node:path';
 import { compileFunction } from 'node:vm';
-import { createJiti, type Jiti } from 'jiti';
+import type { Jiti } from 'jiti';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { MODULE_FILE, TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
-import { jitiFor } from './typescript.js';
+import { exportsOf } from './commonjs.js';
+import { importedPath, jitiFor } from './jiti.js';
+import { sourceText } from './sources.js';
+import type { SyntaxPath } from './syntax.js';
 
 const PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname'];
 /** Compiled code calls these instead of `import()` and `import.meta.resolve()`. */
 const HELPERS = ['jitiImport', 'jitiESMResolve'];
+/** Marks a `require` that was an `import`, because that gets other exports from CommonJS. */
+const IMPORT = 'import:';
 
-type Modules = Map<string, { exports: { __esModule?: true } }>;
+type Exports = Record<string, unknown>;
+type Modules = Map<string, { exports: Exports }>;
 
 /**
  * Returns a function that runs the file and the files it imports again. Packages are loaded once.
- * The function is synchronous, so it throws a SyntaxError for a file with top-level `await`.
+ * The function is synchronous, so it throws for a file with top-level `await`.
  */
 export function freshCopiesOf(entry: string): () => UserModule {
   const compiled = new Map<string, ReturnType<typeof compile>>();
-  const run = (path: string, modules: Modules): { __esModule?: true } => {
+  const run = (path: string, modules: Modules): Exports => {
     const known = modules.get(path);
     if (known !== undefined) return known.exports;
     const module = { exports: {} };
     modules.set(path, module);
     const { jiti, body, paths, packages } = getOrAdd(compiled, path, () => compile(path));
-    const require = (id: string): unknown => {
+    const require = (request: string): unknown => {
+      const isImport = request.startsWith(IMPORT);
+      const id = isImport ? request.slice(IMPORT.length) : request;
+      const asRequested = (it: Exports): Exports =>
+        isImport ? exportsOf(it, { path, line: 1, specifier: id, names: [] }) : it;
       const file = getOrAdd(paths, id, () => ownFileOf(id, path, jiti));
-      if (MODULE_FILE.test(file)) return run(file, modules);
-      if (!file.endsWith('.json')) return getOrAdd(packages, id, () => jiti(id));
-      const parse = () => ({ exports: JSON.parse(readFileSync(file, 'utf8').trimStart()) });
-      return getOrAdd(modules, file, parse).exports;
+      if (MODULE_FILE.test(file)) {
+        const exports = run(file, modules);
+        return compiled.get(file)?.isModule ? exports : asRequested(exports);
+      }
+      if (file.endsWith('.json')) {
+        const parse = () => ({ exports: JSON.parse(sourceText(file)) });
+        return asRequested(getOrAdd(modules, file, parse).exports);
+      }
+      return getOrAdd(packages, request, () => {
+        const imported = isImport ? importedPath(jiti, id) : undefined;
+        return asRequested(createRequire(path)(imported ?? id));
+      });
     };
-    const helpers = [jiti.import, jiti.esmResolve];
+    const helpers = [async (id: string) => require(IMPORT + id), jiti.esmResolve];
     body.call(module.exports, module.exports, require, module, path, dirname(path), ...helpers);
     return module.exports;
   };
   return () => {
     const exports = run(entry, new Map());
-    return UserModule.of(exports.__esModule ? exports : { default: exports });
+    return UserModule.of(exports['__esModule'] ? exports : { default: exports });
   };
 }
 
@@ -55,14 +77,25 @@ function ownFileOf(id: string, importer: string, jiti: Jiti): string {
 }
 
 function compile(filename: string) {
-  const code = createJiti(filename, { fsCache: false }).transform({
+  const jiti = jitiFor(filename);
+  let isModule = false;
+  const pre = ({ path: program }: { path: SyntaxPath }): void => {
+    for (const { node } of program.get('body')) {
+      isModule ||= node.type.startsWith('Export') && node.exportKind !== 'type';
+      if (node.source) Object.assign(node.source, { value: IMPORT + node.source.value });
+    }
+  };
+  const result = jiti.options.transform?.({
     filename,
-    source: readFileSync(filename, 'utf8'),
+    source: sourceText(filename).replace(/^#!/, '//'),
     ts: TYPESCRIPT_FILE.test(filename),
+    babel: { plugins: [{ pre }] },
   });
+  if (result === undefined || result.error) throw new SyntaxError(result?.error.message);
   return {
-    jiti: jitiFor(filename),
-    body: compileFunction(code, [...PARAMETERS, ...HELPERS], { filename }),
+    jiti,
+    isModule,
+    body: compileFunction(result.code, [...PARAMETERS, ...HELPERS], { filename }),
     paths: new Map<string, string>(),
     packages: new Map<string, unknown>(),
   };

@@ -6,9 +6,8 @@
 
 import { createHash } from 'node:crypto';
 import { readFileSync, realpathSync } from 'node:fs';
-import { dirname, relative, sep } from 'node:path';
 import { localPath } from '../support/user-module.js';
-import { isConclave, isLibrary } from './frames.js';
+import { isOwnImport } from './frames.js';
 
 /** Plain data, which another thread can pass to `hasChanged`. All hashes are SHA-256, in hex. */
 export interface ModuleHash {
@@ -23,8 +22,6 @@ export interface ModuleHash {
 
 /** A file without such a word has no imports. That saves loading the parser, which is slow. */
 const MAY_IMPORT = /\b(import|require)\b|\bfrom\s*['"/]/;
-/** A relative path, or an entry of `imports` in package.json. */
-const WITHIN_PACKAGE = /^[.#]/;
 
 /** Runs no code of the module. An import whose specifier is computed is not found. */
 export async function hashModule(url: string): Promise<ModuleHash> {
@@ -40,26 +37,25 @@ export async function hashModule(url: string): Promise<ModuleHash> {
   return { url, module, imports, files: [[entry, module], ...imported] };
 }
 
+/** Two modules have the same code if their digests are equal. */
+export function digestOf({ module, imports }: Pick<ModuleHash, 'module' | 'imports'>): string {
+  return sha256(`${module} ${imports}`);
+}
+
 /** Whether loading the module now would run other code than the code that was hashed. */
-export async function hasChanged({ url, module, imports, files }: ModuleHash): Promise<boolean> {
+export async function hasChanged(hashed: ModuleHash): Promise<boolean> {
+  const { url, files } = hashed;
   if (realPathOf(url) === files[0]?.[0]) {
     return files.some(([path, hash]) => hashOfFile(path) !== hash);
   }
   // A deploy may have pointed a symbolic link at another folder.
-  const present = await hashModule(url);
-  return present.module !== module || present.imports !== imports;
+  return digestOf(await hashModule(url)) !== digestOf(hashed);
 }
 
 async function importedFiles(entry: string): Promise<string[]> {
   const { sourcesOf } = await import('./sources.js');
-  const isOwn = (path: string, importer: string, specifier: string): boolean => {
-    if (!isLibrary(path)) return true;
-    // The user's project may itself be installed as a package.
-    const folders = relative(dirname(importer), path).split(sep);
-    return WITHIN_PACKAGE.test(specifier) && !folders.includes('node_modules') && !isConclave(path);
-  };
   const paths: string[] = [];
-  sourcesOf(entry, (path) => paths.push(path), isOwn);
+  sourcesOf(entry, (path) => paths.push(path), isOwnImport);
   return paths.slice(1);
 }
 

@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import type { NapiResolveOptions, ResolverFactory } from 'oxc-resolver';
 import { localPath } from '../support/user-module.js';
 import { isLibrary } from './frames.js';
-import { jitiFor } from './typescript.js';
+import { jitiFor } from './jiti.js';
 
 const OPTIONS: NapiResolveOptions = {
   tsconfig: 'auto',

@@ -5,20 +5,16 @@ import { isBuiltin } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import type { Jiti } from 'jiti';
-import { codeOf } from '../support/errors.js';
 import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.js';
 import { ASSET } from './assets.js';
 import { isLibrary } from './frames.js';
+import { jitiFor } from './jiti.js';
 import type { SyntaxNode, SyntaxPath } from './syntax.js';
-import { jitiFor } from './typescript.js';
 
 const TEXT_FILE = /\.([cm]?[jt]sx?|json)$/;
 const MAY_BE_COMMONJS = /\.c?[jt]s$/;
 /** A module that is valid UTF-8 may contain a NUL character, but not among its first bytes. */
 const MARK_BYTES = 4;
-/** Node.js throws these errors for a file that only the compiler can load. */
-const UNSUPPORTED_FILE = /^ERR_(UNKNOWN_FILE_EXTENSION|UNSUPPORTED_.*TYPE|IMPORT_A\w+_MISSING)/;
-const UNRESOLVED_IMPORT = /^ERR_(MODULE_NOT_FOUND|UNSUPPORTED_DIR_IMPORT)$/;
 
 export interface SourceFile {
   readonly path: string;
@@ -27,7 +23,6 @@ export interface SourceFile {
   /** The imports that cannot be resolved, each with a function that tries again. */
   readonly unresolved: { readonly line: number; resolve(): string | undefined }[];
   syntaxErrorLine?: number;
-  importsAsset?: true;
 }
 
 /**
@@ -48,11 +43,7 @@ export function sourcesOf(
     const file: SourceFile = { path, awaitLines: [], unresolved: [] };
     files.push(file);
     parse(jiti, file, (specifier, line) => {
-      if (isBuiltin(specifier)) return;
-      if (ASSET.test(specifier)) {
-        file.importsAsset = true;
-        return;
-      }
+      if (isBuiltin(specifier) || ASSET.test(specifier)) return;
       const options = { parentURL: pathToFileURL(realpathSync(path)), try: true } as const;
       const resolve = (): string | undefined => {
         const found = localPath(jiti.esmResolve(specifier, options) ?? '');
@@ -66,20 +57,6 @@ export function sourcesOf(
     });
   }
   return files;
-}
-
-/**
- * Whether a JavaScript module that Node.js failed to load is written for a compiler or a bundler.
- * The error alone does not show this, because such modules fail in many different ways.
- */
-export function needsCompiler(entry: string, error: unknown): boolean {
-  const code = codeOf(error) ?? '';
-  if (UNSUPPORTED_FILE.test(code)) return true;
-  const files = sourcesOf(entry);
-  if (UNRESOLVED_IMPORT.test(code) && files.every((it) => it.unresolved.length === 0)) return true;
-  return files.some(({ path, importsAsset }) => {
-    return importsAsset || TYPESCRIPT_FILE.test(path) || /import\.meta\.env/.test(sourceText(path));
-  });
 }
 
 /** Explains a failed load, if the module or a file that it imports is not in UTF-8. */

@@ -2,7 +2,7 @@
 
 type ChildKey =
   | ('source' | 'meta' | 'callee' | 'expression' | 'argument' | 'object' | 'property' | 'left')
-  | ('right' | 'test')
+  | ('right' | 'test' | 'local' | 'exported')
   | ('id' | 'key' | 'init' | 'imported' | 'declaration' | 'parameter' | 'consequent' | 'alternate');
 
 export interface SyntaxNode extends Readonly<Partial<Record<ChildKey, SyntaxNode>>> {
@@ -11,8 +11,10 @@ export interface SyntaxNode extends Readonly<Partial<Record<ChildKey, SyntaxNode
   readonly value?: unknown;
   readonly quasis?: readonly { readonly value: { readonly cooked?: string } }[];
   readonly importKind?: string;
+  readonly exportKind?: string;
   readonly await?: boolean;
   readonly arguments?: readonly SyntaxNode[];
+  readonly specifiers?: readonly SyntaxNode[];
   readonly start: number;
   readonly end: number;
   readonly kind?: string;
@@ -34,9 +36,10 @@ export interface SyntaxPath {
   readonly parentPath: SyntaxPath;
   /** The field of the parent that has the node, or the node's position in a list. */
   readonly key: string | number;
-  readonly scope: { getBinding(name: string | undefined): Binding | undefined };
+  readonly scope: { getBinding(name: string | undefined): Binding | undefined; crawl(): void };
   get(key: 'body' | 'properties' | 'arguments'): SyntaxPath[];
   get(key: ChildKey): SyntaxPath;
+  getOuterBindingIdentifiers(): Record<string, SyntaxNode>;
   isReferenced(): boolean;
   isReferencedIdentifier(): boolean;
   findParent(test: (path: SyntaxPath) => boolean): SyntaxPath | null;
@@ -57,30 +60,10 @@ interface Binding {
   readonly constantViolations: readonly SyntaxPath[];
 }
 
-/**
- * The compiler renames an imported `Tier` to `_kinds.Tier`. This plugin adds the user's name as a
- * comment, from which the label of a guard restores it. A member of `import * as` gets a comment
- * too, unless a condition or an operator shows that the member is optional.
- */
-export const IMPORT_NAMES = {
-  pre({ path: program }: { path: SyntaxPath }): void {
-    const optional = new Set<string>();
-    const enter = (path: SyntaxPath): void => {
-      const { name } = path.node;
-      const binding = path.isReferencedIdentifier() ? path.scope.getBinding(name) : undefined;
-      const type = binding?.path.node.type ?? '';
-      if (/^Import(Default)?Specifier$/.test(type)) path.addComment('leading', `import:${name}`);
-      const { parent, parentPath } = path;
-      if (type !== 'ImportNamespaceSpecifier' || parent.type !== 'MemberExpression') return;
-      const member = `${name}.${parent.property?.name}`;
-      if (/^(If|Conditional|Logical|Unary|Binary|Optional)/.test(parentPath.parent.type))
-        optional.add(member);
-      if (!parent.computed && !optional.has(member))
-        parentPath.addComment('leading', `import:${member}`);
-    };
-    program.traverse({ enter });
-  },
-};
+/** Returns the message of an error from Babel, without the file, the position and the excerpt. */
+export function problemOf(error: Error): string {
+  return String(error.message).replace(/^.*?: | \(\d+:\d+\).*|\n.*/gs, '');
+}
 
 /** The argument of a plugin. */
 export interface Babel {

@@ -4,7 +4,7 @@
  */
 import type { Address } from '../../../actors/ports.js';
 import type { NodeService } from '../../../actors/raft/backlog.js';
-import { importOrCompile } from '../../runtime/loader/load.js';
+import { loadModule } from '../../runtime/loader/load.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 
 /** The argument that a node passes to `CreateService`. */
@@ -65,7 +65,7 @@ export const noService: CreateService = () => ({ apply: () => {}, restore: () =>
 /** Imports a service. Throws `APP` if the module fails to load or exports no service. */
 export async function loadService(resolved: ResolvedService): Promise<CreateService> {
   const { module, exportName } = resolved;
-  const exported = await importOrCompile(module).catch((cause: unknown) => {
+  const exported = await loadModule(module).catch((cause: unknown) => {
     const message = `the service ${module} cannot be loaded: ${messageOf(cause)}`;
     throw new ConclaveError('APP', message, { cause });
   });

@@ -1,5 +1,5 @@
 /** Loads the module of a user's state machine. */
-import { importOrCompile } from '../../runtime/loader/load.js';
+import { loadModule } from '../../runtime/loader/load.js';
 import { hasChanged, type ModuleHash } from '../../runtime/loader/module-hash.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { codeNameOf } from './code-name.js';
@@ -10,7 +10,7 @@ import { stateMachineOf, type UserStateMachine } from './plain-machine.js';
  * its own thread. Throws `APP` if the module exports no state machine.
  */
 export async function loadStateMachine(module: string): Promise<() => UserStateMachine> {
-  const exported = await importOrCompile(module).catch((cause: unknown) => {
+  const exported = await loadModule(module).catch((cause: unknown) => {
     const message = `the state machine ${module} cannot be loaded: ${messageOf(cause)}`;
     throw new ConclaveError('APP', message, { cause });
   });

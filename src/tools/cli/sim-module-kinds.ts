@@ -4,6 +4,7 @@
  */
 import { fileURLToPath } from 'node:url';
 import { isMainThread } from 'node:worker_threads';
+import { codeOf, messageOf } from '../../runtime/support/errors.js';
 import { checkOptions, isNear, type NamesOf } from '../../runtime/support/misspelt.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
@@ -112,8 +113,9 @@ async function copierOf(path: string, loaded: UserModule): Promise<() => UserMod
     copy();
     return copy;
   } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    warn(`the replicas share the module variables of ${path}: ${error.message}`);
+    if (!(error instanceof SyntaxError) && codeOf(error) !== 'ERR_REQUIRE_ASYNC_MODULE')
+      throw error;
+    warn(`the replicas share the module variables of ${path}: ${messageOf(error)}`);
     return () => loaded;
   }
 }

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file } from 'tap';
-import { importOrCompile } from '../../../src/runtime/loader/load.js';
+import { loadModule } from '../../../src/runtime/loader/load.js';
 import { ActorSystem } from '../../../src/runtime/system/actor-system.js';
 import { startReplicated } from '../../../src/services/kv/index.js';
 import { RaftCluster } from '../../../src/services/raft/index.js';
@@ -60,10 +60,10 @@ test('a module that Node.js can load is not compiled, and runs once if it throws
     await import('./later.ts');`,
     'later.ts': '',
   });
-  await t.rejects(importOrCompile(pathToFileURL(join(folder, 'throws.mjs')).href), /its own/);
+  await t.rejects(loadModule(pathToFileURL(join(folder, 'throws.mjs')).href), /its own/);
   t.equal(readFileSync(join(folder, 'in.txt'), 'utf8'), 'text\nran');
-  t.equal((await importOrCompile('xstate')).named('createMachine') instanceof Function, true);
-  t.equal((await importOrCompile('data:text/javascript,export const n = 1')).named('n'), 1);
+  t.equal((await loadModule('xstate')).named('createMachine') instanceof Function, true);
+  t.equal((await loadModule('data:text/javascript,export const n = 1')).named('n'), 1);
 });
 
 const REFUSAL = /wide\.\w+ is encoded as UTF-16LE; save it as UTF-8/;
@@ -86,7 +86,7 @@ test('the refusal names an imported file, in each language and encoding', async 
   ];
   for (const [entry, imported, bytes, problem] of cases) {
     const folder = projectWith(t, { [entry]: `import './${imported}';`, [imported]: bytes });
-    const loading = importOrCompile(pathToFileURL(join(folder, entry)).href);
+    const loading = loadModule(pathToFileURL(join(folder, entry)).href);
     await t.rejects(loading, { message: new RegExp(`${imported} ${problem}`) });
   }
 });

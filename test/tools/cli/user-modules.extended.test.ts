@@ -99,7 +99,7 @@ test('modules: only a drawing replaces a missing import', async (t) => {
   const files = { 'app.ts': moduleWith("import 'gone';") };
   const [charts, ...others] = await runAll(files, { cwd: projectWith(t, files) });
   t.match(charts, { code: 0, stderr: /^(Still loading.*\n)?$/ });
-  for (const ended of others) t.match(ended, { code: 1, stdout: /Cannot find module 'gone'/ });
+  for (const ended of others) t.match(ended, { code: 1, stdout: /Cannot find package 'gone'/ });
 });
 
 test('modules: an endless loop also times out with stand-ins', async (t) => {

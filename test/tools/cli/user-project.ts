@@ -58,7 +58,7 @@ import data from './data.json';
 import first, { viaSecond } from './first';
 import nothing from './second';
 import compiled from 'compiled';
-assert.deepEqual([viaSecond(), nothing, compiled], [first, null, 1]);
+assert.deepEqual([viaSecond(), nothing, compiled.default ?? compiled], [first, null, 1]);
 assert.equal((await import('node:assert')).default, assert);
 const tables = [data, require('./data.json'), (await import('./data.json')).default];
 for (const table of tables) assert.deepEqual(Reflect.ownKeys(table), ['n']);

@@ -6,7 +6,9 @@
 import { realpathSync, statSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { basename, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { createJiti } from 'jiti';
+import { freshUrlOf, linkErrorOf } from '../../../runtime/loader/hooks.js';
 import { ImportResolver } from '../../../runtime/loader/resolver.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { MODULE_FILE } from '../../../runtime/support/user-module.js';
@@ -46,10 +48,14 @@ export function requireRaftFile(file: string): void {
 export async function compileRaft(file: string): Promise<RaftCode> {
   requireRaftFile(file);
   try {
+    const bundle = await bundleModule(file);
+    // In a bundle, a misspelled import would be undefined.
+    const linkError = await linkErrorOf(freshUrlOf(pathToFileURL(file).href));
+    if (linkError instanceof SyntaxError) throw linkError;
     // A bundle has no paths, because pages are shared. Each file comes after its first importer.
     const paths = [realpathSync(file)];
     const resolver = new ImportResolver();
-    return (await bundleModule(file)).map(({ code, imports, isOwn }, at) => {
+    return bundle.map(({ code, imports, isOwn }, at) => {
       const path = paths[at];
       if (!isOwn || path === undefined) return { name: undefined, imports, code };
       for (const [id, target] of Object.entries(imports)) {

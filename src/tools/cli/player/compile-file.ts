@@ -3,11 +3,12 @@ import { createJiti, type TransformResult } from 'jiti';
 import { COMPONENT_FILE } from '../../../runtime/loader/assets.js';
 import {
   type Babel,
-  IMPORT_NAMES,
+  problemOf,
   type SyntaxNode,
   type SyntaxPath,
 } from '../../../runtime/loader/syntax.js';
 import { TYPESCRIPT_FILE } from '../../../runtime/support/user-module.js';
+import { IMPORT_NAMES } from './import-names.js';
 import { markFactories } from './mark-factories.js';
 
 export interface CompileJob {
@@ -70,8 +71,7 @@ function compile(job: CompileJob): CompiledFile {
   const plugins = hasStandIns ? [scanner, decoratorRemover, IMPORT_NAMES] : [scanner];
   const { code = '', error } = runBabel(job, source, plugins) ?? {};
   if (!error) return isKept() ? file : { ...file, code };
-  const message = String(error.message).replace(/^.*?: | \(\d+:\d+\).*|\n.*/gs, '');
-  return { ...file, code: '', error: { message, line: error.loc?.line ?? 1 } };
+  return { ...file, code: '', error: { message: problemOf(error), line: error.loc?.line ?? 1 } };
 }
 
 function runBabel(job: CompileJob, source: string, plugins: object[]): TransformResult | undefined {

@@ -112,6 +112,9 @@ test('code that cannot run in the simulator is refused before the tests', async 
   await t.rejects(load({ 'raft.ts': pinged('const a = ;') }), /raft.ts:8: Unexpected token/);
   await t.rejects(load({ 'raft.ts': pinged('(async () => {})();') }), /raft.ts:8 uses async/);
   await t.rejects(load({ 'raft.ts': "import 'node:fs';" }), /imports node:fs; .* in a browser/);
+  const misspelled = `import { frist } from './log';${pinged('frist([]);')}`;
+  const files = { 'raft.ts': misspelled, 'log.ts': 'export const first = () => {};' };
+  await t.rejects(load(files), /does not provide an export named 'frist'/);
 });
 
 /** Returns all steps of a run as one line. */

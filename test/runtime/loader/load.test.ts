@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { test } from 'tap';
-import { importOrCompile } from '../../../src/runtime/loader/load.js';
+import { loadModule } from '../../../src/runtime/loader/load.js';
 import { moduleUrl } from '../../../src/runtime/support/user-module.js';
 
-const load = (...path: string[]) => importOrCompile(pathToFileURL(join(...path)).href);
+const load = (...path: string[]) => loadModule(pathToFileURL(join(...path)).href);
 
 test('TypeScript that Node.js cannot strip is compiled', async (t) => {
   const entries = {
