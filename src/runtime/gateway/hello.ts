@@ -25,6 +25,10 @@ const DIVERGENCE_REMEDY =
   "finish-upgrade', and replace them. Otherwise stop all servers and run 'conclave recover' on " +
   'one, or restore a backup';
 
+export const CODE_REMEDY =
+  'use the same files on every server. To upgrade, stop all servers first; if the change does ' +
+  'not affect any result or snapshot, give both versions the same codeVersion';
+
 /** The refusal between two servers of which only one has raised its cluster version so far. */
 export const SWITCHING = 'the servers are switching to a newer cluster version';
 
@@ -40,6 +44,11 @@ export interface Identity {
   readonly settings?: string;
   /** The options that affect the result of applying a log entry. */
   readonly stateSettings?: string | undefined;
+  /**
+   * A hash of the files that a user's state machine imports. A server of 0.10.0 sends none, and
+   * neither does one with a `codeVersion`.
+   */
+  readonly importsHash?: string | undefined;
   readonly server: string;
   /**
    * A random id, generated at each start. It is used to detect a server that connects to itself,
@@ -120,6 +129,8 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
     const remedy = `correct the address or the 'cluster' option`;
     return `it belongs to cluster '${self.cluster}', not '${cluster}': ${remedy}`;
   }
+  const otherImports = importsDifference(hello, self);
+  if (otherImports !== undefined) return otherImports;
   const { protocol: version = CLUSTER_VERSION } = self;
   const [theirs, own] = [hello.stateSettings, self.stateSettings];
   if (theirs !== undefined && theirs !== own) {
@@ -145,6 +156,16 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
     return `it does not list '${server}' as a member: ${cause}; in a program, add it to 'peers'`;
   }
   return diskMismatch(hello, peers);
+}
+
+/** Returns a reason if both servers have a hash of their imports, and the hashes differ. */
+export function importsDifference(
+  { importsHash: own }: Pick<Identity, 'importsHash'>,
+  { importsHash: its }: Pick<Identity, 'importsHash'>,
+): string | undefined {
+  if (own === undefined || its === undefined || own === its) return undefined;
+  const problem = `its state machine imports files with hash ${its}, and this server's ${own}`;
+  return `${problem}: ${CODE_REMEDY}`;
 }
 
 /** Returns a reason if the server that answered is not the one that was dialled. */

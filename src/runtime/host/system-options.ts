@@ -61,6 +61,12 @@ export interface ActorSystemOptions {
    * @internal
    */
   readonly stateSettings?: string | undefined;
+  /**
+   * See `Identity.importsHash`.
+   *
+   * @internal
+   */
+  readonly importsHash?: string | undefined;
   /** Called when a peer connects or disconnects, and when the reason for a failure changes. */
   readonly onServer?: (event: ServerEvent) => void;
   /**

@@ -34,6 +34,7 @@ export type ServerOptions = Pick<
   | 'cluster'
   | 'settings'
   | 'stateSettings'
+  | 'importsHash'
   | 'listen'
   | 'peers'
   | 'certs'
@@ -309,8 +310,17 @@ export class Servers {
     const disk = this.#identity?.identity;
     const protocol = this.#storedVersion;
     const build = { release: packageVersion(), clusterVersionMax: CLUSTER_VERSION };
-    const { stateSettings } = this.#options;
-    const identity = { cluster, settings, stateSettings, server, disk, protocol, build };
+    const { stateSettings, importsHash } = this.#options;
+    const identity = {
+      cluster,
+      settings,
+      stateSettings,
+      importsHash,
+      server,
+      disk,
+      protocol,
+      build,
+    };
     this.#post({ type: 'open', identity, place: this.#place, certs });
     // The previous gateway may have died before it confirmed a new version.
     this.#post({ type: 'useVersion', version: protocol });

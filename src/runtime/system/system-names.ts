@@ -21,6 +21,7 @@ export const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   cluster: 0,
   settings: 0,
   stateSettings: 0,
+  importsHash: 0,
   onServer: 0,
   onQuestion: 0,
   gatewayThread: 0,

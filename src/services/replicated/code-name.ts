@@ -1,6 +1,6 @@
 /**
  * Names the code of a user's state machine. A data directory records the whole name. The servers of
- * a cluster compare the name without the part for the imports, and tag their log entries with it.
+ * a cluster send its two parts separately, and tag their log entries with the first.
  */
 import { createHash } from 'node:crypto';
 import type { ModuleHash } from '../../runtime/loader/module-hash.js';
@@ -32,6 +32,11 @@ export function codeNameOf(
  */
 export function clusterNameOf(name: string): string {
   return WITH_IMPORTS.test(name) ? name.slice(0, MODULE_DIGITS) : name;
+}
+
+/** The rest of the name, which covers the imported files. A user's own version has none. */
+export function importsNameOf(name: string): string | undefined {
+  return WITH_IMPORTS.test(name) ? name.slice(MODULE_DIGITS) : undefined;
 }
 
 /** In a cluster, every operation in the log begins with this tag of the code that submitted it. */

@@ -5,7 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { ModuleHash } from '../../runtime/loader/module-hash.js';
+import { digestOf, type ModuleHash } from '../../runtime/loader/module-hash.js';
 import { holdDirectory } from '../../runtime/storage/directory/process-lock.js';
 import {
   hasStore,
@@ -54,8 +54,9 @@ function nameOf({ name, sha256 }: Recorded): string {
 }
 
 /** A record without a name has no hash of the imports. */
-function hasSameFiles(last: Recorded, { module, imports }: ModuleHash): boolean {
-  return last.sha256 === module && (last.name === undefined || last.imports === imports);
+function hasSameFiles(last: Recorded, hash: ModuleHash): boolean {
+  const { imports } = last.name === undefined ? hash : last;
+  return digestOf({ module: last.sha256, imports }) === digestOf(hash);
 }
 
 function hasOtherOperations(dataDir: string, last: Recorded, name: string): boolean {

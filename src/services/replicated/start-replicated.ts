@@ -38,7 +38,7 @@ import type { Replicas } from '../../store/replicas/replicas.js';
 import { openStore, type Store } from '../../store/store.js';
 import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
-import { clusterNameOf, codeNameOf, codeTagOf } from './code-name.js';
+import { clusterNameOf, codeNameOf, codeTagOf, importsNameOf } from './code-name.js';
 import { CodeRecord } from './code-record.js';
 import { CopyThread } from './copy-thread.js';
 import { SEED_BYTES } from './entry-values.js';
@@ -133,6 +133,7 @@ async function start(options: ReplicatedOptions): Promise<ReplicatedMachine> {
     ...REPLICA,
     input: { stateMachine, measureFromBytes } satisfies UserReplicaInput,
     code: clusterNameOf(name),
+    importsHash: importsNameOf(name),
     isIndivisible: true,
     warnsAs: ACTOR,
     capacity: {

@@ -4,7 +4,9 @@
  * recorded its consent. Partitions, differing lists and erased disks therefore cannot create two
  * clusters.
  */
+
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
+import { CODE_REMEDY, importsDifference } from '../../runtime/gateway/hello.js';
 
 /** Asks a server for its `Introduction`. */
 export const WHO = { type: 'who' };
@@ -31,6 +33,8 @@ export interface Workload {
   readonly content?: string | undefined;
   /** See `Content.code`. */
   readonly code?: string | undefined;
+  /** See `Content.importsHash`. */
+  readonly importsHash?: string | undefined;
   /** See `stateSettingsOf`. */
   readonly stateSettings?: string | undefined;
 }
@@ -217,11 +221,8 @@ function workloadDifference(self: Workload, other: Workload): string | undefined
   if (own !== undefined && its !== undefined && own !== its) {
     return `it runs with ${its}, and this server with ${own}: use the same value on every server`;
   }
-  if (self.code === other.code) return undefined;
-  const remedy =
-    'use the same file on every server. To upgrade, stop all servers first; if the change does ' +
-    'not affect any result or snapshot, give both versions the same codeVersion';
-  return `it runs state machine code ${other.code}, and this server ${self.code}: ${remedy}`;
+  if (self.code === other.code) return importsDifference(self, other);
+  return `it runs state machine code ${other.code}, and this server ${self.code}: ${CODE_REMEDY}`;
 }
 
 /**

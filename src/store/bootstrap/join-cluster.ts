@@ -63,7 +63,8 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   }
   checkJoinOptions(options);
   checkReplicasOptions({ ...options, deployment: 'cluster' });
-  const workload = { content: options.content?.name, code: options.content?.code };
+  const { name: content, code, importsHash } = options.content ?? {};
+  const workload = { content, code, importsHash };
   const { sessionTtlMicros } = rsmOptions(options);
   const stateSettings = stateSettingsOf({ sessionTtlMicros });
   const found = await bootstrap({

@@ -30,6 +30,8 @@ export interface Content {
   readonly input?: object;
   /** Identifies a user's code. Servers whose `code` differs refuse to work together. */
   readonly code?: string;
+  /** Identifies the files that the code imports. See `Identity.importsHash`. */
+  readonly importsHash?: string | undefined;
   /** A user's state machine, which cannot be split by key. It is one shard of one group. */
   readonly isIndivisible?: boolean;
   /** Two servers with different restored data refuse to start, instead of waiting for a fix. */

@@ -5,6 +5,7 @@ import type { Certificates } from '../../runtime/gateway/certificates.js';
 import type { ActorSystemOptions } from '../../runtime/host/system-options.js';
 import { ConclaveError, hasCode, messageOf } from '../../runtime/support/errors.js';
 import type { Whereabouts } from '../identity/rules.js';
+import type { Content } from '../replicas/options.js';
 
 export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'certs'> {
   /** This server's name in the cluster. */
@@ -31,13 +32,14 @@ export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'cert
 /** The cluster options to pass to the actor system. `Peers` adds the other servers. */
 export function systemOptionsOf(
   member: ClusterMember,
-  code: string | undefined,
+  { code, importsHash }: Pick<Content, 'code' | 'importsHash'>,
 ): ActorSystemOptions {
   const { name: server, cluster, listen, certs } = member;
   return {
     server,
     // Gateways refuse a peer with another cluster name, so different code never shares a log.
     cluster: code === undefined ? cluster : `${cluster} with code ${code}`,
+    importsHash,
     ...(listen !== undefined && { listen }),
     ...(certs !== undefined && { certs }),
   };

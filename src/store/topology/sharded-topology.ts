@@ -169,7 +169,7 @@ export class ShardedTopology implements Topology {
     const onServer = (it: ServerEvent) => (peers ? peers.handleEvent(it) : early.push(it));
     const onQuestion: Answerer = (it) => (peers?.answer ?? STILL_STARTING)(it);
     const gateway = member && {
-      ...systemOptionsOf(member, content.code),
+      ...systemOptionsOf(member, content),
       onServer,
       onQuestion,
       gatewayThread,

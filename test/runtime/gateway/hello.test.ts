@@ -44,6 +44,15 @@ test('gateway: cluster members are accepted, and others are refused with a reaso
   t.end();
 });
 
+test('gateway: the hashes of imports are compared only if both servers have one', (t) => {
+  const peers = { has: () => true, diskOf: () => undefined };
+  const verdict = (theirs?: string, own?: string) =>
+    refusalOf({ ...toB, importsHash: theirs }, { ...b, importsHash: own }, peers);
+  t.match(verdict('aa', 'bb'), /imports files with hash bb, and this server's aa/);
+  t.same([verdict('aa', 'aa'), verdict('aa'), verdict(undefined, 'bb')], Array(3).fill(undefined));
+  t.end();
+});
+
 test('gateway: a peer with another cluster version follows, or must be upgraded', (t) => {
   const peers = { has: () => true, diskOf: () => undefined };
   const buildOf = (clusterVersionMax: number) => ({ release: 'R', clusterVersionMax });

@@ -56,15 +56,15 @@ test('slurm job: finished maps are reused only for the same job', inShell, async
   t.notOk(existsSync(job.directory));
 });
 
-test('slurm job: a changed module or an added file counts as different input', async (t) => {
-  const folder = t.testdir({ in: { a: 'a' }, 'app.mjs': '' });
+test('slurm job: a changed module or import, or an added file counts as different input', async (t) => {
+  const folder = t.testdir({ in: { a: 'a' }, 'app.mjs': "import './b.mjs'", 'b.mjs': '' });
   const options = { app: join(folder, 'app.mjs'), inputs: [join(folder, 'in')] };
-  for (const name of ['app.mjs', 'in/b']) {
-    const before = hashSources(options);
+  for (const name of ['app.mjs', 'b.mjs', 'in/b']) {
+    const before = await hashSources(options);
     appendFileSync(join(folder, name), ';');
-    t.not(hashSources(options), before);
+    t.not(await hashSources(options), before);
   }
-  t.equal(hashSources({ ...options, inputs: ['/dev/stdin'] }), undefined);
+  t.equal(await hashSources({ ...options, inputs: ['/dev/stdin'] }), undefined);
 });
 
 test('slurm job: the report of a job that finished while detached', inShell, async (t) => {

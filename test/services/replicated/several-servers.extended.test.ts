@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import {
@@ -121,11 +121,16 @@ test('startReplicated with join: three processes', async (t) => {
   );
   await killed;
 
-  const otherCode = { code: 'USAGE', message: /runs state machine code .* use the same file/ };
+  const otherCode = { code: 'USAGE', message: /runs state machine code .* use the same files/ };
   const otherLog = { code: 'USAGE', message: /code has changed.*pass codeVersion/ };
   await t.rejects(start(lost, second), otherLog, 'a member that restarts with other code');
   await t.rejects(start('d', second), otherCode, 'a new server with other code');
   await Promise.all([lost, 'd'].map((name) => at(name).kill()));
+  mkdirSync(join(folder, 'copy'));
+  const copy = listModule(join(folder, 'copy'), 'v1');
+  writeFileSync(join(folder, 'copy', 'helper.mjs'), '// edited');
+  await t.rejects(start('d', copy), { code: 'USAGE', message: /imports files with hash/ });
+  await at('d').kill();
   const asStore = startStore({ join: list, peerPort: ports[3] ?? 0, dataDir: join(folder, 'kv') });
   await t.rejects(asStore, { code: 'USAGE', message: /replicates 'state machine'.* 'kv'/ });
   const known = await at(x).call<MeasuredServer[]>('admin.servers');

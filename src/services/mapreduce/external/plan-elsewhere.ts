@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { digestOf, hashModule } from '../../../runtime/loader/module-hash.js';
 import { packageVersion } from '../../../runtime/platform/package-version.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { findApp } from '../app-loader.js';
@@ -32,19 +33,18 @@ export function requestOf(options: PlanOptions): string {
 }
 
 /**
- * Returns a hash of Conclave's version and of each source file's path, size and modification time.
- * The source files are the inputs and the app's module, but not the module's imports. Returns
- * undefined if an input is a pipe or a file is missing.
+ * Returns a hash of Conclave's version, of the app's code, and of each input's path, size and
+ * modification time. Returns undefined if an input is a pipe or a file is missing.
  */
-export function hashSources(options: MapReduceOptions): string | undefined {
+export async function hashSources(options: MapReduceOptions): Promise<string | undefined> {
   const { inputs, out = 'mr-out', pattern } = options;
   try {
     const files = findInputs(inputs, { out });
     if (files.some(({ isStream }) => isStream)) return undefined;
     const app = findApp(options.app, pattern === undefined ? {} : { pattern });
-    const modules = app.type === 'module' ? [new URL(app.url)] : [];
     const hash = createHash('sha256').update(packageVersion());
-    for (const path of [...modules, ...files.map((file) => file.path)]) {
+    if (app.type === 'module') hash.update(digestOf(await hashModule(app.url)));
+    for (const { path } of files) {
       const { size, mtimeMs } = statSync(path);
       hash.update(JSON.stringify([path, size, mtimeMs]));
     }
@@ -65,7 +65,7 @@ export async function planElsewhere(options: PlanOptions, isAwaited: boolean): P
       'a cluster job has no coordinator to replicate: remove --replicated-coordinator';
     throw new ConclaveError('USAGE', message);
   }
-  const sources = isAwaited ? hashSources(options) : undefined;
+  const sources = isAwaited ? await hashSources(options) : undefined;
   // Plan for one worker, so that limits such as the memory apply to each task.
   const plan = await planJob({ ...options, out: resolve(options.out ?? 'mr-out'), workers: 1 });
   try {

@@ -61,12 +61,12 @@ export async function runScheduledJob(
   const { onOptions, resume, ...asked } = options;
   const { signal, onEvent = () => {} } = options;
   const beganMs = performance.now();
-  const report = earlierReport(asked);
+  const report = await earlierReport(asked);
   if (report !== undefined) {
     onEvent({ level: 'warn', message: 'the job had already finished' });
     return report;
   }
-  const known = knownJob(asked, resume);
+  const known = await knownJob(asked, resume);
   const job = known ?? (await planElsewhere(asked, true));
   const scheduler = schedulerOf(job);
   const warnOfLeftovers = ({ message }: Error): void => {
@@ -91,22 +91,26 @@ export async function runScheduledJob(
 }
 
 /** Returns the report of a finished run of this job, unless its output is gone or outdated. */
-function earlierReport(options: PlanOptions): MapReduceReport | undefined {
+async function earlierReport(options: PlanOptions): Promise<MapReduceReport | undefined> {
   const stored = PlannedJob.takeReport(options.out ?? 'mr-out', requestOf(options));
   if (stored === undefined || !stored.report.files.every((file) => existsSync(file)))
     return undefined;
-  return options.force === true && hasChanged(stored.sources, options) ? undefined : stored.report;
+  const isOutdated = options.force === true && (await hasChanged(stored.sources, options));
+  return isOutdated ? undefined : stored.report;
 }
 
-function hasChanged(sources: string | undefined, options: MapReduceOptions): boolean {
-  return sources === undefined || sources !== hashSources(options);
+async function hasChanged(
+  sources: string | undefined,
+  options: MapReduceOptions,
+): Promise<boolean> {
+  return sources === undefined || sources !== (await hashSources(options));
 }
 
 /**
  * Returns the existing job to continue. A failed job requires `--resume`, because changes to the
- * files that a module imports cannot be detected.
+ * packages and to the files that a module reads cannot be detected.
  */
-function knownJob(options: PlanOptions, resume: boolean): PlannedJob | undefined {
+async function knownJob(options: PlanOptions, resume: boolean): Promise<PlannedJob | undefined> {
   const job = PlannedJob.find(options.out ?? 'mr-out');
   // A job that was only planned stores no report, so this command could not finish it.
   if (job === undefined || !job.plan.isAwaited) return undefined;
@@ -122,8 +126,8 @@ function knownJob(options: PlanOptions, resume: boolean): PlannedJob | undefined
   if (!resume) return undefined;
   let why = describeChange(job.plan, options);
   if (!isSame) why ??= 'the command differs in more than --on-option and --workers';
-  if (hasChanged(job.plan.sources, options))
-    why ??= 'its input, its module or Conclave has changed';
+  if (await hasChanged(job.plan.sources, options))
+    why ??= 'its input, its code or Conclave has changed';
   if (why !== undefined) {
     const message = `cannot resume the job in ${job.out}: ${why}; remove --resume to start over`;
     throw new ConclaveError('USAGE', message);

@@ -1,8 +1,7 @@
 /** `startSystem` with `join`: a store for the table, and a server that may run the drivers. */
-import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
-import { hashModule } from '../../../runtime/loader/module-hash.js';
+import { digestOf, hashModule } from '../../../runtime/loader/module-hash.js';
 import { hasCode, usage } from '../../../runtime/support/errors.js';
 import { checkOptions, FUNCTION, NUMBER } from '../../../runtime/support/misspelt.js';
 import { queueMicrotask } from '../../../runtime/support/timers.js';
@@ -48,8 +47,7 @@ export async function startCluster(url: string, options: SystemOptions): Promise
   const hash = await hashModule(url);
   const definition = await loadDefinition(url);
   requirePersist(definition);
-  const digest = createHash('sha256').update(`${hash.module} ${hash.imports}`).digest('hex');
-  const parts = { definition, hash, version: digest.slice(0, VERSION_DIGITS), options };
+  const parts = { definition, hash, version: digestOf(hash).slice(0, VERSION_DIGITS), options };
   await importDirectory(path, definition, options);
   let system: ClusterSystem | undefined;
   let refusal: unknown;
