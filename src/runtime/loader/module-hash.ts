@@ -18,6 +18,8 @@ export interface ModuleHash {
   readonly imports: string | undefined;
   /** The real path and the hash of each file, beginning with the module's own. */
   readonly files: readonly (readonly [path: string, hash: string])[];
+  /** The packages that those files import, as `name@version`, sorted. */
+  readonly packages: readonly string[];
 }
 
 /** A file without such a word has no imports. That saves loading the parser, which is slow. */
@@ -28,13 +30,15 @@ export async function hashModule(url: string): Promise<ModuleHash> {
   const entry = realPathOf(url);
   const source = entry === undefined ? undefined : contentOf(entry);
   if (entry === undefined || source === undefined) {
-    return { url, module: sha256(url), imports: undefined, files: [] };
+    return { url, module: sha256(url), imports: undefined, files: [], packages: [] };
   }
   const module = sha256(source);
-  const paths = MAY_IMPORT.test(source.toString()) ? await importedFiles(entry) : [];
+  const { paths = [], packages = [] } = MAY_IMPORT.test(source.toString())
+    ? await importsOf(entry)
+    : {};
   const imported = paths.map((path) => [path, hashOfFile(path)] as const);
   const imports = paths.length > 0 ? sha256(imported.map(([, hash]) => hash).join()) : undefined;
-  return { url, module, imports, files: [[entry, module], ...imported] };
+  return { url, module, imports, files: [[entry, module], ...imported], packages };
 }
 
 /** Two modules have the same code if their digests are equal. */
@@ -52,11 +56,17 @@ export async function hasChanged(hashed: ModuleHash): Promise<boolean> {
   return digestOf(await hashModule(url)) !== digestOf(hashed);
 }
 
-async function importedFiles(entry: string): Promise<string[]> {
-  const { sourcesOf } = await import('./sources.js');
+async function importsOf(entry: string): Promise<Record<'paths' | 'packages', string[]>> {
+  const { packageOf, sourcesOf } = await import('./sources.js');
+  const packages = new Set<string>();
+  const isOwn: typeof isOwnImport = (path, ...rest) => {
+    if (isOwnImport(path, ...rest)) return true;
+    packages.add(packageOf(path));
+    return false;
+  };
   const paths: string[] = [];
-  sourcesOf(entry, (path) => paths.push(path), isOwnImport);
-  return paths.slice(1);
+  sourcesOf(entry, (path) => paths.push(path), isOwn);
+  return { paths: paths.slice(1), packages: [...packages].sort() };
 }
 
 function realPathOf(url: string): string | undefined {

@@ -9,6 +9,7 @@ import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.
 import { ASSET } from './assets.js';
 import { isLibrary } from './frames.js';
 import { jitiFor } from './jiti.js';
+import { manifestsAbove } from './project-layout.js';
 import type { SyntaxNode, SyntaxPath } from './syntax.js';
 
 const TEXT_FILE = /\.([cm]?[jt]sx?|json)$/;
@@ -57,6 +58,13 @@ export function sourcesOf(
     });
   }
   return files;
+}
+
+/** Returns the name and the version of the package that has this file. */
+export function packageOf(path: string): string {
+  // A folder of a package may have a package.json that only sets the format of its files.
+  const { name, version } = manifestsAbove(path).find((it) => it.name !== undefined) ?? {};
+  return `${name}@${version}`;
 }
 
 /** Explains a failed load, if the module or a file that it imports is not in UTF-8. */
