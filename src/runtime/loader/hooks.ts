@@ -7,6 +7,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import {
   createRequire,
   type LoadFnOutput,
+  type LoadHookContext,
   type LoadHookSync,
   type ResolveFnOutput,
   type ResolveHookSync,
@@ -49,9 +50,7 @@ let hasHooks: boolean | undefined;
 
 /** Prepares the import of a user's module. A module that Node.js can link will run uncompiled. */
 export async function prepareImport(url: string): Promise<void> {
-  if (!install()) return;
-  inScope.add(url);
-  if (localPath(url) === undefined) return;
+  if (!helpImportsOf([url]) || localPath(url) === undefined) return;
   const name = `${UNAIDED}${++copies}`;
   const paths: string[] = [];
   linking.set(name, paths);
@@ -82,16 +81,16 @@ export function freshUrlOf(url: string, paths: readonly string[] = []): string {
 
 /** Returns the error that a module's imports cause, if any. None of its code runs. */
 export async function linkErrorOf(url: string): Promise<unknown> {
-  if (!install()) return undefined;
-  inScope.add(url);
+  if (!helpImportsOf([url])) return undefined;
   // Node.js links all imports first. It then runs them in order, and the first one throws.
   const imports = [moduleWith(`throw new Error('${LINKED}')`), url];
   const code = imports.map((it) => `import ${JSON.stringify(it)};`).join('');
   return import(moduleWith(code)).catch((error) => (error?.message === LINKED ? undefined : error));
 }
 
-/** Bun and Jest have no hooks. They compile and resolve modules in their own way. */
-function install(): boolean {
+/** Returns false in Bun and Jest. They have no hooks, and load modules in their own way. */
+export function helpImportsOf(urls: readonly string[]): boolean {
+  for (const url of urls) inScope.add(url);
   try {
     hasHooks ??= Boolean(registerHooks({ resolve, load }));
   } catch {
@@ -118,7 +117,12 @@ function isPlainLibrary(path: string): boolean {
   return isLibrary(path) && !TYPESCRIPT_FILE.test(path);
 }
 
-function isRequire({ conditions = [] }: { conditions?: Iterable<string> }): boolean {
+/** Whether a file is JSON that is imported without `with { type: 'json' }`. */
+export function isJsonModule(file: string, context: LoadHookContext): boolean {
+  return file.endsWith('.json') && !isRequire(context) && context.importAttributes?.type !== 'json';
+}
+
+export function isRequire({ conditions = [] }: { conditions?: Iterable<string> }): boolean {
   return [...conditions].includes('require');
 }
 
@@ -180,10 +184,7 @@ const load: LoadHookSync = (url, context, next) => {
   if (path === undefined || !existsSync(path)) return next(url, context);
   const copy = copyNameOf(url);
   const isUnaided = copy.startsWith(UNAIDED);
-  if (path.endsWith('.json')) {
-    const isDeclared = isUnaided || isRequire(context) || context.importAttributes?.type === 'json';
-    return isDeclared ? next(url, context) : jsonModule(path);
-  }
+  if (!isUnaided && isJsonModule(path, context)) return jsonModule(path);
   if (isPlainLibrary(path) || !COMPILABLE.test(path)) return next(url, context);
   const source = sourceAt(path);
   const isTypeScript = TYPESCRIPT_FILE.test(path);
@@ -238,7 +239,7 @@ function sourceAt(path: string): string {
   return new TextDecoder().decode(readFileSync(path));
 }
 
-/** An import of JSON without `with { type: 'json' }` also has an export for each field. */
+/** Exports the data, and each of its fields. */
 function jsonModule(path: string): LoadFnOutput {
   const names = Object.keys(Object(requireHere(path))).filter((it) => it !== 'default');
   const fields = names.map((name, at) => {

@@ -3,6 +3,7 @@
 import { UNUSED_STATE_EVENT } from '../../runtime/host/control-protocol.js';
 import type { ActorSystemOptions, SystemEvent } from '../../runtime/host/system-options.js';
 import { compiledFiles } from '../../runtime/loader/compiled.js';
+import type { PinnedCode } from '../../runtime/loader/pinned.js';
 import { SLOTS_MAX } from '../../runtime/router/address-id.js';
 import { NAMES_MAX_DEFAULT } from '../../runtime/router/thread-directory.js';
 import { listOf } from '../../runtime/support/list-of.js';
@@ -109,6 +110,7 @@ export async function spawnAll(
   opened: OpenSystem,
   module: string,
   options: SystemOptions,
+  pinned?: PinnedCode,
 ): Promise<void> {
   const { system, placements, counters } = opened;
   const { supervision, limits = {}, redirectsOutput = false, signal } = options;
@@ -124,6 +126,7 @@ export async function spawnAll(
       input: {
         ...shared,
         ...input,
+        pinned,
         skipsIncompatible: options.skipIncompatible === true,
         isReplicated: options.join !== undefined,
         versionCell: system.versionCell,

@@ -10,6 +10,7 @@ import {
 } from '../../runtime/host/control-protocol.js';
 import { compiledFiles } from '../../runtime/loader/compiled.js';
 import { loadModule } from '../../runtime/loader/load.js';
+import { loadPinned } from '../../runtime/loader/pinned.js';
 import { redirectOutput } from '../../runtime/loader/thread-output.js';
 import { versionIn } from '../../runtime/router/thread-directory.js';
 import { usage } from '../../runtime/support/errors.js';
@@ -131,7 +132,8 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
     compiledFiles.set(key, file);
   }
   const rejections = new UnhandledRejections();
-  const system = requireSystem(await loadModule(input.module));
+  const { module, pinned } = input;
+  const system = requireSystem(await (pinned ? loadPinned(module, pinned) : loadModule(module)));
   const names = threadNames(system, input.server);
   const loads = new MailboxLoads(input.mailboxes.loads, names);
   const drivers = localDriversOf(system, names);

@@ -1,7 +1,8 @@
 /** `startSystem` with `join`: a store for the table, and a server that may run the drivers. */
 import { resolve } from 'node:path';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
-import { digestOf, hashModule } from '../../../runtime/loader/module-hash.js';
+import { hashModule } from '../../../runtime/loader/module-hash.js';
+import { newPinnedCode } from '../../../runtime/loader/pinned.js';
 import { hasCode, usage } from '../../../runtime/support/errors.js';
 import { checkOptions, FUNCTION, NUMBER } from '../../../runtime/support/misspelt.js';
 import { queueMicrotask } from '../../../runtime/support/timers.js';
@@ -10,6 +11,7 @@ import { type Content, GROUP_OPTIONS } from '../../../store/replicas/options.js'
 import { type OpenStoreOptions, openStore, type Store } from '../../../store/store.js';
 import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import { requirePersist } from '../application/placement.js';
+import { versionOf } from '../deploys/version.js';
 import { loadDefinition } from '../module-file.js';
 import type { RunningSystem, SystemOptions } from '../options.js';
 import { ClusterSystem } from './cluster-system.js';
@@ -39,7 +41,6 @@ const STORE_OPTIONS = {
 };
 /** These connect separate systems, each with its own actors. */
 const PEER_OPTIONS = ['server', 'peers', 'listen', 'cluster', 'onServer'] as const;
-const VERSION_DIGITS = 12;
 
 export async function startCluster(url: string, options: SystemOptions): Promise<RunningSystem> {
   const storeOptions = storeOptionsOf(options);
@@ -47,7 +48,8 @@ export async function startCluster(url: string, options: SystemOptions): Promise
   const hash = await hashModule(url);
   const definition = await loadDefinition(url);
   requirePersist(definition);
-  const parts = { definition, hash, version: digestOf(hash).slice(0, VERSION_DIGITS), options };
+  const code = newPinnedCode(hash.files.map(([file]) => file));
+  const parts = { definition, hash, code, version: versionOf(definition, hash), options };
   await importDirectory(path, definition, options);
   let system: ClusterSystem | undefined;
   let refusal: unknown;

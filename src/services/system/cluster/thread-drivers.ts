@@ -4,6 +4,7 @@ import type { Address, Envelope } from '../../../../actors/ports.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { hasChanged, type ModuleHash } from '../../../runtime/loader/module-hash.js';
+import { isRecorded, type PinnedCode } from '../../../runtime/loader/pinned.js';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { queueMicrotask } from '../../../runtime/support/timers.js';
 import { DEFAULT_DRAIN } from '../application/application.js';
@@ -29,12 +30,13 @@ import { type DriverStart, type FromDriver, PROCESS_LOOP, VERDICTS } from './thr
 const POLL_MS = 5;
 /** Calls wait during this part of a handover. Unfinished messages continue on the next server. */
 const DRAIN_MS = 1_000;
-const EDITED = "the module's files have changed since this server started; restart the server";
+const EDITED = "the module's files changed while this server was starting; start it again";
 const NO_LIMITS = { timeoutMs: Infinity, signal: undefined };
 
 export interface ModuleParts {
   readonly definition: SystemDefinition;
   readonly hash: ModuleHash;
+  readonly code: PinnedCode;
   readonly version: string;
   readonly options: SystemOptions;
 }
@@ -48,7 +50,6 @@ interface DriverChannel {
 
 export class ThreadDrivers implements Drivers {
   opened!: OpenSystem;
-  isOutdated = false;
   readonly #parts: ModuleParts;
   readonly #channels = new Map<Address, DriverChannel>();
   /** Resolves when each driver has loaded the module. */
@@ -61,15 +62,15 @@ export class ThreadDrivers implements Drivers {
 
   /**
    * `versionCell` is that of the store's actor system. Rejects with `ACTOR_FAILED`, or with `USAGE`
-   * if the module was edited since the start.
+   * if the module was edited during the server's start.
    */
   static async load(parts: ModuleParts, versionCell: Int32Array): Promise<ThreadDrivers> {
     const drivers = new ThreadDrivers(parts);
-    await assertUnchanged(parts);
+    const isFirst = !isRecorded(parts.code);
     await drivers.#open(versionCell);
     try {
       await Promise.race([drivers.#loaded.promise, drivers.#booted]);
-      await assertUnchanged(parts);
+      if (isFirst && (await hasChanged(parts.hash))) throw usage(EDITED);
       return drivers;
     } catch (error) {
       await drivers.opened.system.close();
@@ -176,7 +177,7 @@ export class ThreadDrivers implements Drivers {
   }
 
   async #open(versionCell: Int32Array): Promise<void> {
-    const { definition, hash, options } = this.#parts;
+    const { definition, hash, code, options } = this.#parts;
     const { network, onEvent } = options;
     const placements = place(definition, options, (driver) => ({
       ...REAL_CLOCK,
@@ -198,7 +199,7 @@ export class ThreadDrivers implements Drivers {
     // The drivers boot once this server has counted down too.
     Atomics.add(this.opened.counters, SYSTEM_COUNTERS.loading, 1);
     const { signal: _, ...withoutSignal } = options;
-    this.#booted = spawnAll(this.opened, hash.url, withoutSignal);
+    this.#booted = spawnAll(this.opened, hash.url, withoutSignal, code);
     this.#booted.catch(() => {});
   }
 
@@ -222,7 +223,7 @@ export class ThreadDrivers implements Drivers {
       // The next incarnation may have read the rows already, so a late write must not follow.
       if (this.#channels.get(driver) !== channel) return;
       if (message.type !== 'loaded') this.#receive(driver, channel, message);
-      else if (incarnation > 1) void this.#restart(driver, channel);
+      else if (incarnation > 1) this.#restart(driver, channel);
       else if (++this.#loadedCount === this.opened.placements.size) this.#loaded.resolve();
     });
     if (incarnation > 1) this.#epoch?.relay.broadcast({ type: 'resend', driver });
@@ -249,13 +250,7 @@ export class ThreadDrivers implements Drivers {
     else if (channel.step !== undefined) probation?.leave(channel.step);
   }
 
-  /** A new thread has loaded the module from its files, which may now have another version. */
-  async #restart(driver: Address, channel: DriverChannel): Promise<void> {
-    if (await hasChanged(this.#parts.hash)) {
-      this.isOutdated = true;
-      this.opened.system.warn('notice', `'${driver}' cannot restart: ${EDITED}`, {});
-      return;
-    }
+  #restart(driver: Address, channel: DriverChannel): void {
     this.#readRows(driver, (sections) => {
       if (this.#channels.get(driver) !== channel) return;
       this.#sendRows(driver, sections, { isChecked: true });
@@ -289,7 +284,3 @@ export class ThreadDrivers implements Drivers {
 
 /** A server that recorded this version has decided to skip the state that it does not load. */
 const SKIPS = { skipIncompatible: true };
-
-async function assertUnchanged({ hash }: ModuleParts): Promise<void> {
-  if (await hasChanged(hash)) throw usage(EDITED);
-}

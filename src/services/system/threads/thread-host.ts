@@ -7,6 +7,7 @@ import { processClock } from '../../../runtime/host/clock.js';
 import { OVERFLOW_EVENT, STEP_FAILED_EVENT } from '../../../runtime/host/control-protocol.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import { type SupervisionPolicy, Supervisor } from '../../../runtime/host/supervision.js';
+import type { PinnedCode } from '../../../runtime/loader/pinned.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { clearTimeout, setTimeout, unixMs } from '../../../runtime/support/timers.js';
 import type { SystemActor } from '../define.js';
@@ -33,6 +34,8 @@ export interface ThreadInput {
   readonly module: string;
   /** The entries of `compiledFiles` as JSON, in shared memory because every tenant gets them. */
   readonly compiled: Uint8Array;
+  /** In a cluster, a server keeps running the code with which it started. */
+  readonly pinned?: PinnedCode | undefined;
   readonly redirectsOutput: boolean;
   /** See `SystemNames.server`. */
   readonly server: string;

@@ -266,23 +266,23 @@ repeatTest('a message whose step ends the process becomes a dead letter', async 
   deaths = -1;
 });
 
-repeatTest('after an edit of the files, crashes stop only the actor that crashes', async (t) => {
-  const cluster = await clusterOf(t, { bank: BANK });
-  const servers = await cluster.startAll('bank');
-  const first = servers[0] as Server;
-  appendFileSync(join(cluster.folder, 'bank.mjs'), '// An edit.');
-  const used: string[] = [];
-  for (const _ of servers) {
-    const [active] = await cluster.roles(first, ({ server }) => !used.includes(server));
-    used.push(active.name);
-    await active.run(({ system }) => void system.restart('till').catch(Object));
-    await until(() => active.run(({ notes }) => notes.warnings.join().includes('cannot restart')));
-  }
-  await startPaying(first);
-  await paysMore(first);
-  const paid = await stopPaying(first);
-  t.same(await totalsOn(first), { out: paid, got: paid });
-});
+repeatTest(
+  'after an edit of the files, an actor restarts with the code of its server',
+  async (t) => {
+    const cluster = await clusterOf(t, { bank: BANK });
+    const servers = await cluster.startAll('bank');
+    const first = servers[0] as Server;
+    appendFileSync(join(cluster.folder, 'bank.mjs'), "throw new Error('the next release');");
+    await first.run(async ({ system, FOREVER }) => {
+      await system.restart('till');
+      await system.actors.till.ask({ type: 'sell', print: 'receipt' }, FOREVER);
+    });
+    await startPaying(first);
+    await paysMore(first);
+    const paid = await stopPaying(first);
+    t.same(await totalsOn(first), { out: paid, got: paid });
+  },
+);
 
 repeatTest('a step that hangs blocks only its own thread', async (t) => {
   const cluster = await clusterOf(t, { bank: BANK });
