@@ -1,5 +1,7 @@
 /** Measures a remote clerk's watches, lists, transfers and writes on three servers, and etcd's. */
+
 import { abortable } from '../src/runtime/support/aborted.js';
+import { plural } from '../src/runtime/support/counts.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { summarise } from './framework/statistics.js';
 import { type BenchClient, connectClerk } from './store/client.js';
@@ -41,9 +43,6 @@ interface StoreSystem {
   connect(port: number): Promise<BenchClient>;
 }
 
-const counted = (count: number, noun: string): string =>
-  `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
-
 /** The rates come first, because they also warm up the servers for the light loads. */
 function casesOf({ option }: RunContext): StoreCase[] {
   const watchers = option('watchers');
@@ -55,7 +54,7 @@ function casesOf({ option }: RunContext): StoreCase[] {
   ) =>
     [1, count].map((it) => ({
       ...rest,
-      name: `${name}, ${counted(it, 'connection')}`,
+      name: `${name}, ${plural(it, 'connection')}`,
       connections: it,
     }));
   const single = { unit: 'ms', connections: 1 } as const;
@@ -63,11 +62,11 @@ function casesOf({ option }: RunContext): StoreCase[] {
     ...sharedAndSeparate('put', CALLERS, { unit: 'operations/s', measure: putRate }),
     ...sharedAndSeparate('transfer', CALLERS, { unit: 'operations/s', measure: transferRate }),
     { ...single, name: 'write to 1 watcher', measure: (round) => deliveryMs(round, 1) },
-    ...sharedAndSeparate(`write to ${counted(watchers, 'watcher')}`, watchers, {
+    ...sharedAndSeparate(`write to ${plural(watchers, 'watcher')}`, watchers, {
       unit: 'ms',
       measure: (round) => deliveryMs(round, watchers / round.clients.length),
     }),
-    { ...single, name: `list ${counted(keys, 'key')}`, measure: (round) => listMs(round, keys) },
+    { ...single, name: `list ${plural(keys, 'key')}`, measure: (round) => listMs(round, keys) },
   ];
 }
 
@@ -205,7 +204,7 @@ export const storeBenchmark: Benchmark = {
     })),
   notes: ({ against }) => [
     `Times are medians. Rates have ${CALLERS} callers. Values have ${VALUE_BYTES} bytes, apart ` +
-      `from the balances of the ${counted(ACCOUNTS, 'account')}.`,
+      `from the balances of the ${plural(ACCOUNTS, 'account')}.`,
     ...(against.includes('etcd') ? [`${titleOfPeer('etcd')}: 3 members, gRPC.`] : []),
   ],
   run: (context) => Sandbox.run(context.signal, (sandbox) => measureAll(sandbox, context)),

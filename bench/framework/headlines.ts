@@ -2,6 +2,7 @@
  * Picks the main results from the reports of `throughput`, `election` and `failover`, for the HTML
  * report, the terminal and the README. Only a system that ran in the same benchmark gets a rating.
  */
+import { listText } from '../../src/runtime/support/list-of.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
 import { counted, formatMedian, type Summary, summarise } from './statistics.js';
 import { MISSING, plainTable, RATIO_TITLE, type Table } from './table.js';
@@ -43,9 +44,6 @@ export interface Headline extends Figure {
 export const THREADS_TITLE = 'Separately, on threads';
 export const HEADLINE_CLIENTS = 50;
 const FAULTS = { SIGKILL: 'a kill', SIGSTOP: 'a freeze' };
-
-export const listOf = (phrases: readonly string[]): string =>
-  new Intl.ListFormat('en-GB').format(phrases);
 
 const rowOf = ({ rows }: BenchmarkReport, name: string): ReportedRow | undefined =>
   rows.find((row) => row.name === name);
@@ -198,7 +196,7 @@ const SOURCES = [
 
 /** Adds the flags that the benchmark ignored. */
 function withLimits(setup: string, { ignoredFlags = [] }: BenchmarkReport): string {
-  const ignored = ignoredFlags.length > 0 ? [`cannot apply ${listOf(ignoredFlags)}`] : [];
+  const ignored = ignoredFlags.length > 0 ? [`cannot apply ${listText(ignoredFlags)}`] : [];
   return `${[setup, ...ignored].join('; ')}.`;
 }
 

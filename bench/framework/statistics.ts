@@ -87,7 +87,10 @@ export function spreadPercent({ median, min, max }: Summary): number {
   return median > 0 ? Math.round((50 * (max - min)) / median) : 0;
 }
 
-/** Formats a count with its noun: `1 client`, `50 clients`. */
+/**
+ * Formats a count with its noun: `1 client`, `1000 clients`. Unlike `plural`, it does not group
+ * digits, because saved results are matched by the names of their rows.
+ */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }

@@ -2,6 +2,7 @@
  * Renders saved results as the Markdown of the documentation. A document marks each generated
  * passage with `<!-- results: NAME -->` and `<!-- end -->`.
  */
+import { listText } from '../../src/runtime/support/list-of.js';
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from '../framework/document.js';
 import {
@@ -10,7 +11,6 @@ import {
   figureOf,
   figureTable,
   headlinesOf,
-  listOf,
   quantity,
   setupsOf,
 } from '../framework/headlines.js';
@@ -100,10 +100,10 @@ export function provenance(results: Results): string {
   const sentences = [...new Set(all.map(setupOf))].map((setup, at) => {
     const steps = all.filter((it) => setupOf(it) === setup);
     const commits = [...new Set(steps.map(({ commit }) => commit ?? 'unknown'))];
-    const days = listOf([...new Set(steps.flatMap(({ date }) => date?.slice(0, 10) ?? []))]);
-    const names = listOf(steps.map(({ step }) => step));
+    const days = listText([...new Set(steps.flatMap(({ date }) => date?.slice(0, 10) ?? []))]);
+    const names = listText(steps.map(({ step }) => step));
     const start = at === 0 ? 'Measured' : `The results of ${names} were measured`;
-    const origin = `${commits.length === 1 ? 'commit' : 'commits'} ${listOf(commits)}`;
+    const origin = `${commits.length === 1 ? 'commit' : 'commits'} ${listText(commits)}`;
     return `${start} on ${days} at ${origin} on ${setup}.`;
   });
   const percent = Math.max(...all.map(({ load }) => load?.cpuPercent ?? 0));
@@ -197,7 +197,7 @@ export function withResults(markdown: string, results: Results): string {
     (_, open, name, end) => {
       const passage = PASSAGES[name];
       if (passage === undefined) {
-        const known = listOf(Object.keys(PASSAGES));
+        const known = listText(Object.keys(PASSAGES));
         throw new Error(`a document has the unknown marker '${name}'; the markers are ${known}`);
       }
       return `${open}\n${passage(results)}\n\n${end}`;

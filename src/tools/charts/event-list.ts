@@ -1,4 +1,5 @@
 /** Measures the list, inside a state of an overview, of the events that change no state. */
+import { plural } from '../../runtime/support/counts.js';
 import type { Point, Rect } from './geometry.js';
 import type { OverviewState } from './overview.js';
 import { type EventRow, headingHeightOf, type Node, phraseOf } from './overview-boxes.js';
@@ -15,7 +16,7 @@ export function eventListOf(
     return { path, transitions, ...phraseOf(phrase, ROW_WIDTH) };
   });
   if (rows.length <= whole) return { events: rows };
-  const summary = `${rows.length} ${rows.length === 1 ? 'event' : 'events'}`;
+  const summary = plural(rows.length, 'event');
   const toggle = (text: string) => ({
     path,
     transitions: [],

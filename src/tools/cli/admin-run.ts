@@ -1,6 +1,8 @@
 /** Runs `conclave admin`: sends a command to a running server and prints the reply. */
+
 import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { isLoopback, plainHost } from '../../runtime/support/addresses.js';
+import { plural } from '../../runtime/support/counts.js';
 import { sleep } from '../../runtime/support/timers.js';
 import {
   askServer,
@@ -19,7 +21,6 @@ import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import { passwordIn } from './input-text.js';
 import type { Output } from './output.js';
-import { plural } from './quantities.js';
 import { renderTable } from './table.js';
 
 type ChangeVerb = Exclude<

@@ -1,7 +1,8 @@
 /** The part of `conclave admin status` that shows shard moves, sizes and rates. */
+import { formatCount, plural } from '../../runtime/support/counts.js';
 import type { MoveReport, ShardReport } from '../../store/topology/shard-survey.js';
 import type { Output } from './output.js';
-import { formatBytes, formatCount, plural } from './quantities.js';
+import { formatBytes } from './quantities.js';
 import { renderTable } from './table.js';
 
 /** The number of largest shards, and of busiest shards, that are shown. */

@@ -1,11 +1,12 @@
 /** The text that the commands `admin backup`, `restore` and `recover` have in common. */
+import { plural } from '../../runtime/support/counts.js';
 import type { BackupInfo } from '../../store/backup/backup-file.js';
 
 export function describeBackup(info: BackupInfo): string {
   const { content, shards, createdAt, sizeBytes, clusterId } = info;
   const source = clusterId === undefined ? '' : ` from cluster ${clusterId}`;
   const size = `${sizeBytes.toLocaleString('en-US')} bytes`;
-  const count = shards === 1 ? '1 shard' : `${shards} shards`;
+  const count = plural(shards, 'shard');
   return `a backup of '${content}' with ${count}, taken${source} at ${createdAt} (${size})`;
 }
 

@@ -1,9 +1,9 @@
 /** Prints a linearizability violation: the operations, and where every ordering of them fails. */
+import { plural } from '../../runtime/support/counts.js';
 import { describeOperation } from '../checker/describe.js';
 import type { Failure, LinearizedStep, Operation } from '../checker/public.js';
 import { visibleJson, visibleText } from '../checker/visible-text.js';
 import type { Output } from './output.js';
-import { plural } from './quantities.js';
 import { type Columns, renderTable } from './table.js';
 
 /** Longer tables show only the rows around the failing operation. */

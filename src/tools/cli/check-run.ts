@@ -1,5 +1,7 @@
 /** Runs `conclave check`: reads a history, checks it for linearizability and prints the verdict. */
+
 import { basename } from 'node:path';
+import { formatCount, plural } from '../../runtime/support/counts.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { type Encoding, loadEncoding } from '../../runtime/text/text-encoding.js';
 import { describeOperation } from '../checker/describe.js';
@@ -22,7 +24,7 @@ import type { ExitCode } from './command.js';
 import type { CheckInvocation, CheckValues } from './commands/check.js';
 import { readInputText } from './input-text.js';
 import { isSameFile } from './named-files.js';
-import { formatCount, formatDuration, plural } from './quantities.js';
+import { formatDuration } from './quantities.js';
 
 const EXIT_CODES = { linearizable: 0, violation: 1, unknown: 3 } as const;
 

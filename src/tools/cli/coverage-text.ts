@@ -1,8 +1,9 @@
 /** Prints the report of `conclave sim --coverage` as text. */
+import { formatCount, plural } from '../../runtime/support/counts.js';
 import type { ChartTransition } from '../sim/coverage.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
-import { formatCount, plural, tally } from './quantities.js';
+import { tally } from './quantities.js';
 import type { CountedTransition, CoverageReport, UncoveredTransition } from './sim-coverage.js';
 
 /** Prints uncovered code and transitions last, so that they stay visible in the terminal. */

@@ -1,6 +1,8 @@
 /** Runs a job for `conclave mapreduce`, shows its progress, and prints a summary. */
+
 import { relative } from 'node:path';
 import type { TaskKind } from '../../../machines/mapreduce/job-spec.js';
+import { formatCount, plural } from '../../runtime/support/counts.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { BUILTIN_APPS } from '../../services/mapreduce/app.js';
 import {
@@ -27,7 +29,7 @@ import { escapeControls } from './control-characters.js';
 import { previewOf } from './mapreduce-preview.js';
 import { warnOfSkipped } from './mapreduce-skipped.js';
 import type { Output } from './output.js';
-import { formatBytes, formatCount, formatDuration, plural } from './quantities.js';
+import { formatBytes, formatDuration } from './quantities.js';
 import { type Columns, renderTable } from './table.js';
 
 export async function runMapReduce(invocation: MapReduceInvocation): Promise<ExitCode> {

@@ -1,7 +1,8 @@
 /** Reports the records that `--skip-bad-records` left out of a job or a task. */
+
 import type { SkippedRecords } from '../../../machines/mapreduce/job-spec.js';
+import { plural } from '../../runtime/support/counts.js';
 import type { Output } from './output.js';
-import { plural } from './quantities.js';
 
 const PRINTED_EXAMPLES_MAX = 5;
 

@@ -1,4 +1,4 @@
-/** Formats sizes, durations and counts for display. */
+/** Formats sizes and durations for display, and counts names. */
 
 /** `982 B`, `14.2 KiB`, `3.1 MiB`. */
 export function formatBytes(sizeBytes: number): string {
@@ -20,16 +20,6 @@ export function formatDuration(durationMs: number): string {
   if (durationMs < 60_000) return `${(durationMs / 1000).toFixed(2)} s`;
   const seconds = Math.round(durationMs / 1000);
   return `${Math.floor(seconds / 60)} min ${String(seconds % 60).padStart(2, '0')} s`;
-}
-
-/** `1,234,567`, in every locale. */
-export function formatCount(count: number): string {
-  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
-}
-
-/** `1 file`, `2 files`. */
-export function plural(count: number, noun: string): string {
-  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** Counts the occurrences of each name, in order of first appearance. */

@@ -1,12 +1,12 @@
 /** Runs `conclave replay`: reads a trace file, reruns its seed and compares the events. */
 
+import { plural } from '../../runtime/support/counts.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { readTrace, type Trace } from '../../runtime/trace/trace-file.js';
 import { findLabTest } from '../labs/catalog.js';
 import { replayWith, type TraceReplay } from '../sim-api/replay-trace.js';
 import type { ExitCode, Invocation } from './command.js';
 import { readInputText } from './input-text.js';
-import { plural } from './quantities.js';
 
 export function runReplay({ operands, output }: Invocation<unknown>): ExitCode {
   const { trace } = readTraceFile(operands[0] as string);

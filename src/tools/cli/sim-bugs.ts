@@ -3,13 +3,13 @@
  * invariant fails. A bug that is never caught shows a gap in the checkers.
  */
 
+import { plural } from '../../runtime/support/counts.js';
 import { SCENARIOS } from '../scenarios/index.js';
 import type { Scenario } from '../sim/index.js';
 import type { RunSize } from '../sim/shrink.js';
 import type { ExitCode, Invocation } from './command.js';
 import type { SeedRange } from './commands/sim.js';
 import type { Output } from './output.js';
-import { plural } from './quantities.js';
 import type { SeedTask } from './run-seed.js';
 import type { SeedPool } from './seed-pool.js';
 import { runSeeds } from './seed-runs.js';

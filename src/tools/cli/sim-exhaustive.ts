@@ -1,10 +1,10 @@
 /** The second phase of `conclave sim FILE`: the exhaustive search, and the replay of its paths. */
+import { plural } from '../../runtime/support/counts.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { ACTIVE_RUNS, type Counters, FACTS } from '../system-sim/coverage.js';
 import { type Exploration, NOTHING_EXPLORED } from '../system-sim/exhaustive/exploration.js';
 import { isRefusal, REPLAY_SEED } from '../system-sim/exhaustive/path.js';
 import type { SimInvocation, SimValues } from './commands/sim.js';
-import { plural } from './quantities.js';
 import type { Explanation, ExploreTask, SeedTask } from './run-seed.js';
 import type { SeedPool } from './seed-pool.js';
 import { printStory, quoted, type Spelling, storyWidth } from './sim-story.js';

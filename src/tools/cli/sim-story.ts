@@ -1,14 +1,16 @@
 /** Prints a shrunk run: its size, its story, its replay command and a link to the visualizer. */
+
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { plural } from '../../runtime/support/counts.js';
 import { PAGE, pageWithTrace } from '../live/page-file.js';
 import type { RunSize } from '../sim/shrink.js';
 import { fitted, LINE_CHARS } from '../sim/story/diagram.js';
 import { toHash } from '../viz/model/run-hash.js';
 import type { Output } from './output.js';
-import { formatDuration, plural } from './quantities.js';
+import { formatDuration } from './quantities.js';
 import type { Explanation, SeedTask } from './run-seed.js';
 
 const WAITING_ADVICE =

@@ -1,5 +1,8 @@
 /** The defaults and the summary of `conclave sim` for a module with `defineSystem`. */
+
+import { formatCount, plural } from '../../runtime/support/counts.js';
 import { usage } from '../../runtime/support/errors.js';
+import { listText } from '../../runtime/support/list-of.js';
 import {
   DEFAULT_FAULTS,
   type SystemDefinition,
@@ -26,7 +29,6 @@ import {
 import type { SimInvocation, SimValues } from './commands/sim.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
-import { formatCount, plural } from './quantities.js';
 import {
   DRAFT_ADVICE,
   draftOf,
@@ -96,16 +98,12 @@ function assumptionOf(system: SystemDefinition): string[] {
   const [first, second] = names;
   if (first === undefined) return [];
   const isAlone = second === undefined && Object.hasOwn(system.actors, first);
-  const ends = isAlone ? `from ${first} to itself` : `between ${listed(names, 'and')}`;
+  const ends = isAlone ? `from ${first} to itself` : `between ${listText(names)}`;
   const rest = isAlone ? 'their loss in a crash' : 'their loss, duplication and reordering';
   return [
     `Assumed: messages ${ends} arrive exactly once and in order.`,
     `Add 'lossy: true' to also search ${rest}.`,
   ];
-}
-
-export function listed(items: readonly string[], conjunction: string): string {
-  return [items.slice(0, -1).join(', '), items.at(-1)].filter(Boolean).join(` ${conjunction} `);
 }
 
 export function searchDefaults({ values, given }: SimInvocation): Partial<SimValues> {

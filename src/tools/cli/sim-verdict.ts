@@ -1,12 +1,15 @@
 /** The verdict of the exhaustive search: what it has explored, and what it has left out. */
+
+import { formatCount, plural } from '../../runtime/support/counts.js';
+import { listText } from '../../runtime/support/list-of.js';
 import type { LoadInput } from '../system-sim/clock.js';
 import { EQUAL_ORPHANS_MAX, HELD_BYTES_MAX } from '../system-sim/exhaustive/budget.js';
 import type { Exploration } from '../system-sim/exhaustive/exploration.js';
 import { DAY_MICROS, JUMP_MICROS } from '../system-sim/exhaustive/state.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
-import { formatBytes, formatCount, plural } from './quantities.js';
-import { listed, NO_ACTIVITY, type SystemSearch } from './sim-system.js';
+import { formatBytes } from './quantities.js';
+import { NO_ACTIVITY, type SystemSearch } from './sim-system.js';
 
 const FAULT_NOUNS: Readonly<Record<string, string>> = {
   loss: 'losses',
@@ -151,7 +154,7 @@ function headlineOf(verdict: Verdict, search: SystemSearch): string {
     return FAULT_NOUNS[kind] + (actors === undefined ? '' : ` (${actors.join(', ')})`);
   });
   const requests = verdict.hasRequests ? ['listed requests'] : [];
-  const causes = listed([...requests, ...faults, 'timeouts'], 'and');
+  const causes = listText([...requests, ...faults, 'timeouts']);
   const claim = `${claimOf(search)} under any ${causes}`;
   const hasUserLimit = verdict.limits.includes(USER_LIMIT);
   const hasQueueLimit = verdict.limits.includes(QUEUE_LIMIT);
@@ -172,7 +175,7 @@ function headlineOf(verdict: Verdict, search: SystemSearch): string {
       const nouns = counted.map((it) => (bound > 1 ? (FAULT_NOUNS[it] ?? `${it}s`) : it));
       const limit = bound === 0 ? 'without a' : `with up to ${formatCount(bound)}`;
       const scope = hasUserLimit || hasQueueLimit ? `every run ${within}` : 'every run';
-      const runs = `${scope} ${limit} ${listed(nouns, 'or')}`;
+      const runs = `${scope} ${limit} ${listText(nouns, 'or')}`;
       return `Exhaustive: ${runs}, ${states}. ${claimOf(search)} in these runs.`;
     }
     case 'inconclusive':

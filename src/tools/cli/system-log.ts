@@ -11,6 +11,7 @@ import {
 import type { Failure } from '../../runtime/host/failure.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { describeLoadFailure } from '../../runtime/loader/diagnosis.js';
+import { plural } from '../../runtime/support/counts.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import { type MemberCounts, sumOfCounts } from '../../runtime/trace/samples.js';
@@ -20,7 +21,6 @@ import { eventText, stateText } from '../system-sim/words.js';
 import { escapeControls } from './control-characters.js';
 import { editedSources } from './edited-sources.js';
 import type { Output } from './output.js';
-import { plural } from './quantities.js';
 import type { ModuleNames } from './system-module.js';
 
 /** Each kind of line has a token bucket, so that a flood of steps hides no emitted event. */

@@ -8,6 +8,7 @@ import { inspectModule } from '../../runtime/loader/inspect.js';
 import { hasDisplay } from '../../runtime/platform/system.js';
 import { removeTree } from '../../runtime/storage/files/held-files.js';
 import { untilAborted } from '../../runtime/support/aborted.js';
+import { plural } from '../../runtime/support/counts.js';
 import { hasCode, usage } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { startSystem } from '../../services/system/index.js';
@@ -17,7 +18,6 @@ import { livesOf } from '../live/visualize.js';
 import type { ExitCode } from './command.js';
 import type { RunInvocation } from './commands/run.js';
 import { atFirstFree, portsFrom } from './demo/ports.js';
-import { plural } from './quantities.js';
 import { openBrowser } from './serve-page.js';
 import { SystemLog } from './system-log.js';
 import type { ModuleFacts } from './system-module.js';
@@ -98,7 +98,7 @@ async function runActors(
   const { actors, families } = names;
   const counts = [
     actors.length > 0 && plural(actors.length, 'actor'),
-    families.length > 0 && `${families.length} ${families.length === 1 ? 'family' : 'families'}`,
+    families.length > 0 && plural(families.length, 'family', 'families'),
   ];
   output.note(`Starting ${counts.filter(Boolean).join(' and ')}. Press Ctrl-C to stop.`);
   const systemActors = [...actors, ...families];

@@ -1,6 +1,8 @@
 /** Runs a workflow's `invariant` or `finalCheck`, and identifies its failure for the shrinker. */
+
 import type { AnyMachineSnapshot } from 'xstate';
 import { idOf, machineOf } from '../../../actors/durable/protocol.js';
+import { shortList } from '../../runtime/support/list-of.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { changesOf, failedCondition } from '../replicated-sim/fingerprint.js';
 import { runCheck } from '../sim/run-check.js';
@@ -62,6 +64,5 @@ function summaryOf(instances: Instances): string {
   const shown = instances.slice(0, INSTANCES_SHOWN_MAX).map(({ machine, id, snapshot }) => {
     return `${machine}/${id} (${stateText(snapshot)})`;
   });
-  const more = instances.length - shown.length;
-  return (shown.join(', ') || 'no instances') + (more > 0 ? ` and ${more} more` : '');
+  return shortList(shown, instances.length) || 'no instances';
 }

@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { test } from 'tap';
+import { formatCount, plural } from '../../../src/runtime/support/counts.js';
 import { ConclaveError } from '../../../src/runtime/support/errors.js';
 import { coloursFor, wantsColour } from '../../../src/tools/cli/colours.js';
 import { type CommandSpec, defineCommand, exitCodeOf } from '../../../src/tools/cli/command.js';
@@ -19,12 +20,7 @@ import {
 import { Output } from '../../../src/tools/cli/output.js';
 import { asksForJson, parseCommandLine } from '../../../src/tools/cli/program.js';
 import { progressLine } from '../../../src/tools/cli/progress.js';
-import {
-  formatBytes,
-  formatCount,
-  formatDuration,
-  plural,
-} from '../../../src/tools/cli/quantities.js';
+import { formatBytes, formatDuration } from '../../../src/tools/cli/quantities.js';
 import { renderTable } from '../../../src/tools/cli/table.js';
 
 const plain = coloursFor({ isTerminal: false, env: {}, isPlain: true });

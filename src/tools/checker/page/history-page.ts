@@ -4,6 +4,7 @@
  * operation of the longest linearizable prefix. The report needs no network access.
  */
 
+import { plural } from '../../../runtime/support/counts.js';
 // biome-ignore lint/correctness/useImportExtensions: the build creates this file
 import script from './history-script.cjs';
 import { type PageData, type PageSource, pageData } from './page-data.js';
@@ -52,14 +53,13 @@ function verdictOf({ failingCount, undecidedCount }: PageData): string {
 function summaryOf(data: PageData): string {
   const { keyCount, operationCount, failingCount, undecidedCount, keys, model } = data;
   const kind = failingCount > 0 ? 'violation' : undecidedCount > 0 ? 'unknown' : 'linearizable';
-  const count = (n: number, noun: string) => `${n} ${noun}${n === 1 ? '' : 's'}`;
   const parts = [
     `<span class="verdict ${kind}">${verdictOf(data)}</span>`,
-    `${count(operationCount, 'operation')} on ${count(keyCount, 'key')}`,
+    `${plural(operationCount, 'operation')} on ${plural(keyCount, 'key')}`,
     `model ${escapeText(model)}`,
   ];
-  if (failingCount > 0) parts.push(`${count(failingCount, 'key')} failing`);
-  if (undecidedCount > 0) parts.push(`${count(undecidedCount, 'key')} not decided in time`);
+  if (failingCount > 0) parts.push(`${plural(failingCount, 'key')} failing`);
+  if (undecidedCount > 0) parts.push(`${plural(undecidedCount, 'key')} not decided in time`);
   if (keys.length < keyCount) parts.push(`${keys.length} of the keys are on this page`);
   return parts.join(' · ');
 }

@@ -2,9 +2,10 @@
 
 import { join } from 'node:path';
 import { shardOf, slotOf } from '../../../../actors/shards/slots.js';
+import { plural } from '../../../runtime/support/counts.js';
 import { type RedisServer, startServer } from '../../../services/redis/server/serve-redis.js';
 import type { Operation } from '../../checker/public.js';
-import { formatDuration, plural } from '../quantities.js';
+import { formatDuration } from '../quantities.js';
 import { type DemoClerk, demoClerk } from './demo-clerk.js';
 import { atFirstFree } from './ports.js';
 import type { StageContext, StageReport } from './stage.js';

@@ -2,8 +2,10 @@
  * The demo's MapReduce stage. It builds an inverted index on worker threads while faults are
  * injected, then compares the output byte for byte with a sequential run.
  */
+
 import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { formatCount, plural } from '../../../runtime/support/counts.js';
 import { mapReduce } from '../../../services/mapreduce/job/job.js';
 import type {
   JobControl,
@@ -14,7 +16,7 @@ import { runSequentially, sequentialApp } from '../../../services/mapreduce/sequ
 import type { RedisServer } from '../../../services/redis/server/serve-redis.js';
 import type { LivePage } from '../../live/live-page.js';
 import type { Lives } from '../../live/system-faults.js';
-import { formatBytes, formatCount, formatDuration, plural } from '../quantities.js';
+import { formatBytes, formatDuration } from '../quantities.js';
 import type { DemoStore } from './demo-store.js';
 import { documentTitles, findDocuments } from './documents.js';
 import { Faults } from './faults.js';

@@ -2,8 +2,9 @@
  * The demo's verification stage. It writes the index to the store and reads it back, then stops the
  * clerks and checks their history for linearizability.
  */
+import { formatCount, plural } from '../../../runtime/support/counts.js';
 import { checkLinearizable, models } from '../../checker/public.js';
-import { formatCount, formatDuration, plural } from '../quantities.js';
+import { formatDuration } from '../quantities.js';
 import type { DemoStore } from './demo-store.js';
 import type { StageContext, StageReport } from './stage.js';
 

@@ -1,4 +1,5 @@
 /** Prints the results of lab tests and searches, and the story of a failure. */
+import { formatCount, plural } from '../../../runtime/support/counts.js';
 import { type CourseLab, labOf } from '../../labs/course.js';
 import { headlineOf } from '../../labs/failure-kinds.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
@@ -6,7 +7,7 @@ import { STRICTER, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { isSearch } from '../../labs/search/search-test.js';
 import { hanging } from '../hanging.js';
 import type { Output } from '../output.js';
-import { formatBytes, formatCount, formatDuration, plural } from '../quantities.js';
+import { formatBytes, formatDuration } from '../quantities.js';
 import { quoted } from '../sim-story.js';
 import { isGoPath } from './go/course-folder.js';
 import type { Explained } from './lab-worker.js';

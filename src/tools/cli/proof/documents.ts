@@ -2,9 +2,10 @@
  * Reads earlier results for the proof report: the output of `sim --json` (also with `--coverage` or
  * `--bug all`) and of the mutation tester. This lets a long measurement be split into shorter runs.
  */
+import { plural } from '../../../runtime/support/counts.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { readSavedJson } from '../input-text.js';
-import { plural, tally } from '../quantities.js';
+import { tally } from '../quantities.js';
 import { joinRuns, type ScenarioRuns } from '../seed-runs.js';
 import type { BugResult } from '../sim-bugs.js';
 import { type CoverageReport, SimCoverage } from '../sim-coverage.js';

@@ -1,9 +1,10 @@
 /** Renders the proof report as Markdown: a summary, followed by the detailed tables. */
+import { formatCount, plural } from '../../../runtime/support/counts.js';
 import { SCENARIOS } from '../../scenarios/index.js';
 import { INVARIANTS } from '../../sim/invariants.js';
 import { byFolder, describeTransition, placeOf } from '../coverage-text.js';
 import { hanging } from '../hanging.js';
-import { formatCount, formatDuration, plural } from '../quantities.js';
+import { formatDuration } from '../quantities.js';
 import { BUG_SEEDS, type ScenarioRuns, sumOfRuns } from '../seed-runs.js';
 import type { BugResult } from '../sim-bugs.js';
 import type { Batch, Draw, Evidence, Mutants } from './evidence.js';

@@ -2,11 +2,11 @@
  * Runs `conclave proof`: reads earlier results, measures the missing parts and writes the report.
  */
 
+import { plural } from '../../../runtime/support/counts.js';
 import { findScenario } from '../../scenarios/index.js';
 import type { ExitCode } from '../command.js';
 import type { ProofInvocation } from '../commands/proof.js';
 import type { SeedRange } from '../commands/sim.js';
-import { plural } from '../quantities.js';
 import type { SeedOutcome } from '../run-seed.js';
 import { SeedPool } from '../seed-pool.js';
 import { BUG_SEEDS, runSeeds, SeedTotals } from '../seed-runs.js';

@@ -3,6 +3,7 @@
  * that command, with the module's real imports, and the next save can end it at any point. The
  * exhaustive search is left out, because it would add seconds to each save.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -11,10 +12,10 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { onAbort } from '../../../runtime/support/aborted.js';
+import { plural } from '../../../runtime/support/counts.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemSearch } from '../../viz/model/build-status.js';
 import type { Output } from '../output.js';
-import { plural } from '../quantities.js';
 import { DRAFT_ADVICE } from '../sim-requests.js';
 import { IDLE_ADVICE, NOTHING_TESTED, type SearchSummary } from '../sim-system.js';
 

@@ -3,6 +3,7 @@
 import type { Address } from '../../../../actors/ports.js';
 import { ANONYMOUS_ID } from '../../../runtime/chart-model/extract.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
+import { formatCount } from '../../../runtime/support/counts.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 import type { ChartSource } from './chart-events.js';
 import { builtInChart, chartColourOf, chartOfActor } from './chart-source.js';
@@ -14,7 +15,6 @@ import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
 import { coordinatorAt, type Moment } from './reach.js';
 import type { Recording } from './recording.js';
 import type { Move } from './step-moves.js';
-import { numberText } from './system-text.js';
 import { shortTaskName, tasksOf } from './tasks.js';
 
 /** The actor, task or shard whose chart is shown. */
@@ -130,7 +130,7 @@ export function machineScene({ recording, position }: Moment, subject: Subject):
 
 /** The badge for the members of a family that are in one state. */
 export function countLabel(family: string, count: number): string {
-  return `${numberText(count)} × ${family}`;
+  return `${formatCount(count)} × ${family}`;
 }
 
 /** `actors` run one machine. A machine without an id is named after them. */

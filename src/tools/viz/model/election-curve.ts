@@ -1,13 +1,13 @@
 /** The model of the election time view: experiments, their elections, and links to these. */
 
 import type { Micros } from '../../../../actors/ports.js';
+import { formatCount, plural } from '../../../runtime/support/counts.js';
 import { type ElectionSettings, raftElection } from '../../scenarios/raft/election.js';
 import { GIVE_UP_MESSAGES } from '../../scenarios/raft/election-trial.js';
 import { SimulationSession } from '../../sim-api/index.js';
 import { PAPER_NODES, PAPER_RANGES, type PaperResults, RECOMMENDED } from './paper-elections.js';
 import type { Setup } from './player.js';
 import { toHash } from './run-hash.js';
-import { countText } from './words.js';
 
 export const ELECTIONS = 1000;
 /** An experiment stops if none of this many first elections finishes. */
@@ -66,7 +66,7 @@ export function problemOf(given: Experiment): { field: NumberField; text: string
     const { label, unit, min, max, isWhole } = NUMBER_FIELDS[field];
     const value = given[field];
     if (value >= min && value <= max && (!isWhole || Number.isInteger(value))) continue;
-    const range = `from ${min} to ${countOf(max)}${unit === 'ms' ? ' ms' : unit}`;
+    const range = `from ${min} to ${formatCount(max)}${unit === 'ms' ? ' ms' : unit}`;
     return { field, text: `${label} must be a ${isWhole ? 'whole ' : ''}number ${range}.` };
   }
   if (given.minMs <= given.maxMs) return undefined;
@@ -79,7 +79,7 @@ export function problemOf(given: Experiment): { field: NumberField; text: string
 /** Names an experiment. Two experiments are equal if their names are. */
 export function namesOf(experiment: Experiment): readonly [title: string, details: string] {
   const { variant, minMs, maxMs, nodes, latencyMs, lossPercent, hasShortLogs } = experiment;
-  const details = [countText(nodes, 'node'), `${latencyMs} ms latency`];
+  const details = [plural(nodes, 'node'), `${latencyMs} ms latency`];
   if (lossPercent > 0) details.push(`${lossPercent}% loss`);
   if (hasShortLogs) details.push('short logs');
   return [`${VARIANTS[variant]}, ${minMs}–${maxMs} ms`, details.join(', ')];
@@ -135,7 +135,7 @@ export function outcomeOf({ run, violations }: SimulationSession) {
   return { failedAt, ms, text: `The leader has just frozen. ${result}.` };
 }
 
-const GIVE_UP_TEXT = `${countOf(GIVE_UP_MESSAGES)} messages`;
+const GIVE_UP_TEXT = `${formatCount(GIVE_UP_MESSAGES)} messages`;
 
 /** Returns the URL fragment that opens the election in the visualizer. */
 export function electionLink(experiment: Experiment, { seed, end }: Election): string {
@@ -186,19 +186,15 @@ export class Curve {
     const broken = elections.find(({ violation }) => violation !== undefined);
     if (broken !== undefined) return `Seed ${broken.seed} violates ${broken.violation}.`;
     if (finished === elections.length) return '';
-    const share = `${countOf(elections.length - finished)} of ${countOf(elections.length)}`;
+    const share = `${formatCount(elections.length - finished)} of ${formatCount(elections.length)}`;
     const text = `${share} elections did not finish within ${GIVE_UP_TEXT}.`;
     if (finished > 0 || this.remaining > 0) return text;
     return `Stopped: ${text} Try longer or more random timeouts, or less latency or loss.`;
   }
 }
 
-export function countOf(count: number): string {
-  return count.toLocaleString('en-US');
-}
-
 /** Formats milliseconds, without the unit. */
 export function millisText(ms: number): string {
   if (ms === Infinity) return 'unfinished';
-  return ms < 100 ? String(Number(ms.toFixed(1))) : countOf(Math.round(ms));
+  return ms < 100 ? String(Number(ms.toFixed(1))) : formatCount(Math.round(ms));
 }

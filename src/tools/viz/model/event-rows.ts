@@ -5,6 +5,7 @@
  */
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
 import { messageText } from '../../labs/own/own-story.js';
 import { decodeUserMessage } from '../../labs/user-raft.js';
@@ -17,7 +18,6 @@ import { familyOf, ROUTINE, textOf } from './message-text.js';
 import type { Moment } from './reach.js';
 import type { Recording } from './recording.js';
 import { flightText } from './system-text.js';
-import { listText } from './words.js';
 
 export interface EventRow {
   /** The index of the row's last event. */

@@ -1,7 +1,9 @@
 /** Describes injected faults, for example `the link from n1 to n3 is cut`. */
+
 import type { Address, Micros } from '../../../../actors/ports.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import { impairmentIn } from './fault-links.js';
-import { durationText, listText } from './words.js';
+import { durationText } from './words.js';
 
 interface Detail {
   readonly from?: Address;

@@ -1,10 +1,11 @@
 /** Says that an event of a user's system took no transition, and why. No guard runs for that. */
+
 import { activePaths } from '../../../runtime/chart-model/paths.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
 import { eventName } from '../../system-sim/words.js';
 import { type ChartSource, hasFinished, matchesEvent, statesOfChart } from './chart-events.js';
 import type { Recording } from './recording.js';
-import { listText } from './words.js';
 
 /** Describes a step that took no transition, without its actor. Undefined for any other event. */
 export function ignoredText(recording: Recording, event: TraceEvent): string | undefined {

@@ -5,6 +5,7 @@
  */
 
 import type { Address, Micros } from '../../../../actors/ports.js';
+import { plural } from '../../../runtime/support/counts.js';
 import {
   TRACE_VERSIONS,
   type TraceEvent,
@@ -21,7 +22,6 @@ import { PartitionMerger } from './partitions.js';
 import { type ActionType, Playback } from './playback.js';
 import { isCoordinator } from './tasks.js';
 import { obstacleOf } from './waiting-messages.js';
-import { countText } from './words.js';
 
 /** Maximum number of events kept. Beyond it, the older half is dropped. */
 const EVENTS_MAX = 200_000;
@@ -152,7 +152,7 @@ export class LivePlayer extends Playback {
   override get title(): string {
     const { title, line } = this.#options;
     const members = this.recording.shardsAt(this.position)?.groups.filter((it) => it.isMember);
-    const groups = members && countText(members.length, 'group');
+    const groups = members && plural(members.length, 'group');
     return [line?.state, title, groups].filter(Boolean).join(' · ');
   }
 

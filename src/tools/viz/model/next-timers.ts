@@ -1,12 +1,13 @@
 /** Says which timers of a simulated system fire when the user skips a wait. */
+
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { durationText } from '../../../runtime/chart-model/labels.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import { eventName } from '../../system-sim/words.js';
 import { WAIT_MS } from './pacing.js';
 import type { Playback } from './playback.js';
 import { Player } from './player.js';
-import { listText } from './words.js';
 
 /** More owners of timers than this are counted instead of named. */
 const NAMES_MAX = 3;

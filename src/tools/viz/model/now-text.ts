@@ -2,6 +2,8 @@
 
 import type { Address } from '../../../../actors/ports.js';
 import { NO_GROUP } from '../../../../machines/shards/configuration.js';
+import { plural } from '../../../runtime/support/counts.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import { hasCrashed } from './actor-state.js';
 import { groupsOf, groupTitle, shortName } from './groups.js';
 import { ignoredText } from './ignored-events.js';
@@ -21,7 +23,7 @@ import { transitionText } from './system-text.js';
 import { isCoordinator, isWorker, outcomeOf, tasksOf } from './tasks.js';
 import { brokenAt } from './violation.js';
 import { waitingAt, waitingText } from './waiting-messages.js';
-import { countText, listText, sentence } from './words.js';
+import { sentence } from './words.js';
 
 /** More actors than this are counted instead of named. */
 const NAMES_MAX = 2;
@@ -145,7 +147,7 @@ function jobText({ recording, position }: Moment, actors: readonly Address[]): s
   for (const kind of ['map', 'reduce']) {
     const all = tasks.filter(({ name }) => name.startsWith(kind));
     const done = all.filter(({ value }) => value === 'done').length;
-    const total = countText(all.length, `${kind} task`);
+    const total = plural(all.length, `${kind} task`);
     if (done < all.length) return `the workers have finished ${done} of ${total}${stall}`;
   }
   return 'all tasks are done, and the job commits its output';
@@ -178,7 +180,7 @@ function actorsText({ recording, position }: Moment, actors: readonly Address[])
     return `the server’s total is ${total}, and the acknowledged additions sum to ${added}`;
   }
   const running = states.filter(({ status }) => status === 'up').length;
-  return `${countText(running, 'actor is', 'actors are')} running`;
+  return `${plural(running, 'actor is', 'actors are')} running`;
 }
 
 function faultsOf(moment: Moment, actors: readonly Address[]): string[] {

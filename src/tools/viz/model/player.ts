@@ -5,6 +5,7 @@
  */
 
 import type { Micros } from '../../../../actors/ports.js';
+import { plural } from '../../../runtime/support/counts.js';
 import type { TraceHeader } from '../../../runtime/trace/record.js';
 import { reliableNamesOf } from '../../../services/system/messaging/link-kind.js';
 import { labOf } from '../../labs/course.js';
@@ -31,7 +32,6 @@ import {
 } from './scenarios.js';
 import type { ControlledRun } from './system-controls.js';
 import { isAnswer, type Question } from './user-choices.js';
-import { countText } from './words.js';
 
 /** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
@@ -150,7 +150,7 @@ export class Player extends Playback {
     const extra = bug === undefined ? '' : ' · injected bug';
     if (this.test) return `Lab ${labOf(this.test).id} · ${this.test.name} · seed ${seed}${extra}`;
     const name = isOwnScenario(scenario) ? loadedRaft()?.name : scenario;
-    const size = countText(this.#session.nodes, scenario.startsWith('shards') ? 'group' : 'node');
+    const size = plural(this.#session.nodes, scenario.startsWith('shards') ? 'group' : 'node');
     return `${name} · seed ${seed} · ${size}${faults}${extra}`;
   }
 

@@ -2,16 +2,18 @@
  * Queries about one moment of a run: which node leads, which nodes can reach each other, and which
  * entries each node has on disk.
  */
+
 import type { Address } from '../../../../actors/ports.js';
 import { type Configuration, isQuorum, votersOf } from '../../../../machines/raft/configuration.js';
 import { termAt } from '../../../../machines/raft/log-metadata.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import type { ActorState } from './actor-state.js';
 import { groupPrefix } from './groups.js';
 import { hasEffect } from './links.js';
 import { keptLogOf, type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 import { isCoordinator } from './tasks.js';
-import { listText, sentence } from './words.js';
+import { sentence } from './words.js';
 
 /** A position in a recording. */
 export interface Moment {

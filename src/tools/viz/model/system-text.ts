@@ -3,6 +3,7 @@
 import type { AnyMachineSnapshot } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import { isInside } from '../../../runtime/chart-model/paths.js';
+import { formatCount, plural } from '../../../runtime/support/counts.js';
 import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
@@ -29,16 +30,12 @@ export function statusText({
   if (status === 'down' && incarnation > 0) return hasStopped ? 'stopped' : 'down';
   if (value === null) return 'starting';
   if (members === undefined) return (status === 'paused' ? 'paused in ' : '') + statesText(value);
-  const total = `${numberText(members.total)} ${members.total === 1 ? 'member' : 'members'}`;
+  const total = plural(members.total, 'member');
   const count =
     members.failed === 0
       ? total
-      : `${numberText(members.failed)} of ${numberText(members.total)} failed`;
+      : `${formatCount(members.failed)} of ${formatCount(members.total)} failed`;
   return status === 'paused' ? `paused with ${count}` : count;
-}
-
-export function numberText(count: number): string {
-  return count.toLocaleString('en-US');
 }
 
 /** Lists the number of a family's members in each leaf state. A parent would count them again. */
@@ -47,7 +44,7 @@ export function memberFieldsOf({ states, failed }: MemberCounts): Field[] {
   const counts = [...Object.entries(states), ['failed', failed] as const];
   return counts
     .filter(([path, count]) => path && count && !paths.some((it) => isInside(it, path)))
-    .map(([path, it]) => [path, numberText(it)]);
+    .map(([path, it]) => [path, formatCount(it)]);
 }
 
 /** Names only the parallel regions that have changed. Empty if the states are the same. */

@@ -1,8 +1,9 @@
 /** Finds the reliable messages that a fault holds back, and says why they wait. */
+
 import type { Address } from '../../../../actors/ports.js';
+import { plural } from '../../../runtime/support/counts.js';
 import type { Flight } from './flights.js';
 import type { Moment } from './reach.js';
-import { countText } from './words.js';
 
 export interface Obstacle {
   readonly type: 'cut' | 'down' | 'paused';
@@ -46,5 +47,5 @@ export function waitingAt(moment: Moment): Flight[] {
 }
 
 export function waitingText(count: number): string {
-  return countText(count, 'message waits', 'messages wait');
+  return plural(count, 'message waits', 'messages wait');
 }

@@ -2,8 +2,10 @@
  * Explains why a log entry is committed, is not committed yet, or never will be. The explanation
  * covers which nodes have it on disk, the quorum, unreachable nodes, and the rule of Raft §5.4.2.
  */
+
 import type { Address } from '../../../../actors/ports.js';
 import { termAt } from '../../../../machines/raft/log-metadata.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import { type RaftNode, raftNodeOf } from './raft-node.js';
 import {
   countVoters,
@@ -17,7 +19,7 @@ import {
   quorumText,
 } from './reach.js';
 import { brokenAt } from './violation.js';
-import { listText, sentence } from './words.js';
+import { sentence } from './words.js';
 
 interface Entry {
   readonly owner: Address;

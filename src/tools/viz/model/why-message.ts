@@ -1,12 +1,14 @@
 /** Explains a message in one sentence, using the field names of the Raft paper's Figure 2. */
+
 import type { EventOf, RaftMessage } from '../../../../machines/raft/messages.js';
+import { plural } from '../../../runtime/support/counts.js';
 import { messageOf, refusalReason } from './ballots.js';
 import type { Flight } from './flights.js';
 import { textOf } from './message-text.js';
 import type { Moment } from './reach.js';
 import { flightText } from './system-text.js';
 import { obstacleOf, obstacleText } from './waiting-messages.js';
-import { countText, sentence } from './words.js';
+import { sentence } from './words.js';
 
 export function whyMessage(moment: Moment, flight: Flight): string {
   const { from, to } = flight;
@@ -103,7 +105,7 @@ function rejectionText(moment: Moment, flight: Flight, reply: Reply): string {
     );
   }
   if (reply.type === 'snapshotResult') {
-    return `has ${countText(reply.nextOffset, 'byte')} of the snapshot`;
+    return `has ${plural(reply.nextOffset, 'byte')} of the snapshot`;
   }
   if (term === undefined) return `rejects the entries from ${to}`;
   return (

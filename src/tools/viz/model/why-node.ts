@@ -3,8 +3,11 @@
  * why it does not campaign, or why it refused a vote. Predictions say "should", because the code
  * may have an injected bug or a user's edit.
  */
+
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { canCampaign } from '../../../../machines/raft/election.js';
+import { plural } from '../../../runtime/support/counts.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import { ownStateText } from '../../labs/own/own-story.js';
 import { lastRefusal, refusalReason, refusersOf } from './ballots.js';
 import { type RaftNode, raftNodeOf } from './raft-node.js';
@@ -18,7 +21,7 @@ import {
   peersOf,
   quorumText,
 } from './reach.js';
-import { countText, listText, sentence, timeText } from './words.js';
+import { sentence, timeText } from './words.js';
 
 /** How many of a node's transitions are searched for the point where it stepped down. */
 const STEPS_MAX = 4000;
@@ -138,7 +141,7 @@ function candidateText(moment: Moment, node: RaftNode): string {
     obstacles !== '' && obstacles,
   ].filter((text) => text !== false);
   const why = against.length === 0 ? '' : `; ${against.join(', ')}`;
-  const has = `it has ${countText(votes.length, 'vote')} and needs ${quorumText(configuration)}`;
+  const has = `it has ${plural(votes.length, 'vote')} and needs ${quorumText(configuration)}`;
   const more =
     reason === undefined ? '' : ` ${sentence(`${first?.from} refused because ${reason}`)}`;
   return sentence(`${attempt}: ${has}${why}`) + more;

@@ -1,17 +1,7 @@
-/** Helpers that format lists, counts, times and sentences. */
+/** Helpers that format times and sentences. */
+
 import type { Micros } from '../../../../actors/ports.js';
-
-/** Formats names as `n1, n2 and n3`, or `nobody` for an empty list. */
-export function listText(names: readonly string[]): string {
-  const last = names.at(-1);
-  if (last === undefined) return 'nobody';
-  return names.length === 1 ? last : `${names.slice(0, -1).join(', ')} and ${last}`;
-}
-
-/** Formats a count with its noun: `1 vote`, `2 votes`. */
-export function countText(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
-}
+import { listText } from '../../../runtime/support/list-of.js';
 
 /** Adds a full stop and capitalizes the first word, unless that word is a name such as `n1`. */
 export function sentence(text: string): string {

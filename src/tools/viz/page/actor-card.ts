@@ -1,12 +1,12 @@
 /** Draws an actor or a family of a user's system as a card with its name and its state. */
 
+import { formatCount, plural } from '../../../runtime/support/counts.js';
 import type { Size } from '../../charts/geometry.js';
 import type { ActorState } from '../model/actor-state.js';
 import { chartColourOf } from '../model/chart-source.js';
 import { LeafNames } from '../model/leaf-names.js';
 import type { Recording } from '../model/recording.js';
-import { abbreviateAmong, numberText, statusText } from '../model/system-text.js';
-import { countText } from '../model/words.js';
+import { abbreviateAmong, statusText } from '../model/system-text.js';
 import type { App } from './app.js';
 import { cardWidthMax } from './card-layout.js';
 import type { Place } from './cluster-layout.js';
@@ -98,8 +98,8 @@ export class ActorCard {
     setText(this.#title, `${actor}: ${statusText(state)}\n${state.exception ?? ''}`.trim());
     const { held = 0, deadLetters = 0 } = reader?.backlogOf(actor) ?? {};
     const backlog = [
-      held > 0 && `${numberText(held)} held`,
-      deadLetters > 0 && countText(deadLetters, 'dead letter'),
+      held > 0 && `${formatCount(held)} held`,
+      deadLetters > 0 && plural(deadLetters, 'dead letter'),
     ];
     setText(this.#backlog, backlog.filter(Boolean).join(' · '));
     if (this.#status === '') this.drawState(state);

@@ -2,6 +2,7 @@
  * The visualizer for durable statecharts: a machine's chart, a list of its instances, and one
  * instance with its context, timers and history. It replaces the panes of a run.
  */
+import { plural } from '../../../runtime/support/counts.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import {
   countOf,
@@ -212,8 +213,7 @@ export class DurableView {
       const counts = await this.#connection.ask('count', { machine });
       if (machine !== this.#machine) return;
       this.#counts = counts;
-      const total = counts.total.toLocaleString('en-US');
-      setText(this.#chartTitle, `${machine}: ${total} instance${counts.total === 1 ? '' : 's'}`);
+      setText(this.#chartTitle, `${machine}: ${plural(counts.total, 'instance')}`);
       for (const { filter, label, element } of this.#problems) {
         const count = countOf(counts, filter);
         setText(element, `${count.toLocaleString('en-US')} ${label}`);

@@ -2,10 +2,10 @@
  * The election time view, at the address `#elections`. It replaces the visualizer's panes with a
  * form, a plot and a table of curves. The curves remain while the user replays an election.
  */
+import { formatCount } from '../../../runtime/support/counts.js';
 import {
   CLUSTER,
   Curve,
-  countOf,
   ELECTIONS,
   type Experiment,
   electionLink,
@@ -27,7 +27,7 @@ import { ElectionPlot } from './election-plot.js';
 import { ElectionWorkers } from './election-workers.js';
 
 const ABOUT =
-  `Each curve shows ${countOf(ELECTIONS)} simulated elections: Conclave’s Raft code runs in ` +
+  `Each curve shows ${formatCount(ELECTIONS)} simulated elections: Conclave’s Raft code runs in ` +
   'virtual time, in your browser. The leader freezes, and the clock runs until every other node ' +
   'follows the new leader.';
 const ABOUT_VARIANTS: Readonly<Record<Experiment['variant'], string>> = {
@@ -198,7 +198,7 @@ class CurveRow {
     const count = curve.elections.length;
     set(this.element, 'style', `accent-color: ${this.colour}`);
     set(this.element, 'aria-busy', String(this.shown.checked && curve.remaining > 0));
-    setText(this.#count, countOf(count));
+    setText(this.#count, formatCount(count));
     setText(this.#warning, curve.warning);
     for (const { share, link } of this.#values) {
       const election = curve.at(share ?? 1);

@@ -1,11 +1,13 @@
 /** Shows a MapReduce job as a Gantt chart, with a row per worker and a bar per attempt. */
+
 import type { Attempt } from '../../../../actors/mapreduce/attempt-log.js';
 import type { Micros } from '../../../../actors/ports.js';
+import { plural } from '../../../runtime/support/counts.js';
 import { escapeXml } from '../../charts/xml.js';
 import { Attempts } from '../model/attempts.js';
 import { shortName } from '../model/groups.js';
 import { isCoordinator, isWorker, shortTaskName, type Task, tasksOf } from '../model/tasks.js';
-import { countText, durationText, timeText } from '../model/words.js';
+import { durationText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { h, s, set } from './dom.js';
 import { isAboutJob } from './focus.js';
@@ -144,11 +146,11 @@ function summary(attempts: readonly Attempt[], tasks: readonly Task[]): string {
   const median = times[Math.floor(times.length / 2)] ?? 0;
   const slowest = times.at(-1) ?? 0;
   const parts = [
-    countText(attempts.length, 'attempt'),
+    plural(attempts.length, 'attempt'),
     `done: ${count('map')} map, ${count('reduce')} reduce`,
     lost > 0 && `${lost} lost`,
     backups.length > 0 &&
-      `${countText(backups.length, 'backup')} ` +
+      `${plural(backups.length, 'backup')} ` +
         `(${backups.filter(({ end }) => end === 'won').length} won)`,
     won.length > 0 && `median ${durationText(median)}, slowest ${durationText(slowest)}`,
   ];

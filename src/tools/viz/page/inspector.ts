@@ -1,5 +1,6 @@
 /** Shows the selection in detail: an actor's machine state, or a message's decoded fields. */
 
+import { plural } from '../../../runtime/support/counts.js';
 import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import type { OwnState } from '../../labs/own/own-state.js';
 import { brief } from '../../labs/own/plain-data.js';
@@ -11,7 +12,7 @@ import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
 import { memberFieldsOf, statesText } from '../model/system-text.js';
 import { remainingText } from '../model/timers.js';
 import { obstacleOf, obstacleText } from '../model/waiting-messages.js';
-import { countText, timeText } from '../model/words.js';
+import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { chosenActor } from './chart-subject.js';
 import { button, factRow, h, setText } from './dom.js';
@@ -103,7 +104,7 @@ export class Inspector implements View {
     const states = state.value === null ? '' : recording.describer.stateText(state.value);
     const facts = [
       ['status', state.status],
-      ['started', countText(state.incarnation, 'time')],
+      ['started', plural(state.incarnation, 'time')],
       ...(state.members ? memberFieldsOf(state.members) : [['state', states] as const]),
       ...timerFacts(instance),
       ...(state.exception ? [['last exception', state.exception] as const] : []),

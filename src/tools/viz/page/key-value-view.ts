@@ -1,8 +1,9 @@
 /** The key/value tab: each replica's data, a form for puts and gets, and the latest replies. */
 
+import { plural } from '../../../runtime/support/counts.js';
 import { checkedKeyRequest } from '../../scenarios/kv/manual-client.js';
 import type { DataRow } from '../../sim/scenario.js';
-import { countText, timeText } from '../model/words.js';
+import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { dataTableOf } from './data-view.js';
 import { button, byId, h } from './dom.js';
@@ -115,6 +116,6 @@ function repliesOf({ player, simulated }: App): string[] {
   });
   const pending = sent.length - answers.length;
   const lines = answers.slice(-REPLIES_SHOWN).map(({ at, text }) => `${timeText(at)} · ${text}`);
-  if (pending > 0) lines.push(`Waiting for ${countText(pending, 'reply', 'replies')} …`);
+  if (pending > 0) lines.push(`Waiting for ${plural(pending, 'reply', 'replies')} …`);
   return lines.reverse();
 }

@@ -1,9 +1,9 @@
 /** Shows each replica's log: entries by term, commit index, what is on disk, and snapshots. */
+import { plural } from '../../../runtime/support/counts.js';
 import { groupTitle, shortName } from '../model/groups.js';
 import { keptLogOf, raftNodeOf, showsLog } from '../model/raft-node.js';
 import { latestLeader } from '../model/reach.js';
 import { loadedRaft } from '../model/scenarios.js';
-import { countText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { termColour } from './colours.js';
 import { h, s, set, setText } from './dom.js';
@@ -154,7 +154,7 @@ export class LogsView implements View {
 
 function textOf({ actor, node, isDown }: LogRow): string {
   if (node === undefined) return `${actor} is not running`;
-  const log = `${actor}: ${countText(node.lastIndex, 'entry', 'entries')}`;
+  const log = `${actor}: ${plural(node.lastIndex, 'entry', 'entries')}`;
   return isDown
     ? `${log} on disk; the node is not running`
     : `${log}, ${node.commitIndex} committed`;

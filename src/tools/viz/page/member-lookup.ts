@@ -1,9 +1,10 @@
 /** The part of a family's chart that selects one member, and lists the members in a state. */
+import { formatCount } from '../../../runtime/support/counts.js';
 import { type MemberCounts, NO_MEMBERS } from '../../../runtime/trace/samples.js';
 import { KEY_LENGTH_MAX } from '../../../services/system/messaging/addresses.js';
 import type { InstanceState, MemberQuery } from '../live/system-requests.js';
 import type { SystemReader } from '../model/system-reader.js';
-import { abbreviate, fieldsOf, numberText, statesText } from '../model/system-text.js';
+import { abbreviate, fieldsOf, statesText } from '../model/system-text.js';
 import type { App } from './app.js';
 import { button, fieldElement, h, set, setText } from './dom.js';
 
@@ -67,7 +68,7 @@ export class MemberLookup {
     this.#drawMember(key === undefined ? '' : reader.read(family, key));
     const counts = player.recording.stateOf(family, player.position).members ?? NO_MEMBERS;
     this.#failed.hidden = counts.failed === 0;
-    setText(this.#failed, `${numberText(counts.failed)} failed`);
+    setText(this.#failed, `${formatCount(counts.failed)} failed`);
     const query = memberQuery?.actor === family ? memberQuery : undefined;
     this.#list.hidden = query === undefined;
     if (query !== undefined) this.#drawList(reader, query, counts);
@@ -118,7 +119,7 @@ export class MemberLookup {
 
   #drawList(reader: SystemReader, query: MemberQuery, { failed, states }: MemberCounts): void {
     const { actor, state } = query;
-    const count = numberText(state === undefined ? failed : (states[state] ?? 0));
+    const count = formatCount(state === undefined ? failed : (states[state] ?? 0));
     setText(
       this.#heading,
       state === undefined ? `${count} failed` : `${count} in ${state || actor}`,

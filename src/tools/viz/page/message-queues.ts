@@ -1,8 +1,9 @@
 /** The cluster draws all messages that wait on one direction of a link as a single marker. */
+
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { formatCount } from '../../../runtime/support/counts.js';
 import type { Flight } from '../model/flights.js';
 import type { Moment } from '../model/reach.js';
-import { numberText } from '../model/system-text.js';
 import { obstacleOf, waitingAt } from '../model/waiting-messages.js';
 import { linkKey } from './link-layer.js';
 
@@ -32,5 +33,5 @@ export function queuesAt(moment: Moment, selected: Flight | undefined): Map<Flig
 /** `type` is that of the message that stands for the queue. */
 export function markerText(type: string, queue: MessageQueue | undefined): string {
   if (queue === undefined) return type;
-  return `waiting: ${type}${queue.count === 1 ? '' : ` +${numberText(queue.count - 1)}`}`;
+  return `waiting: ${type}${queue.count === 1 ? '' : ` +${formatCount(queue.count - 1)}`}`;
 }

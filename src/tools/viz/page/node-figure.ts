@@ -1,5 +1,6 @@
 /** Draws one node of the cluster: its role, term, log summary and election timer. */
 
+import { plural } from '../../../runtime/support/counts.js';
 import { type ActorState, hasCrashed } from '../model/actor-state.js';
 import { stateText } from '../model/describe.js';
 import { serverLabel, shortName } from '../model/groups.js';
@@ -14,7 +15,6 @@ import {
 } from '../model/raft-node.js';
 import { configurationAround, type Moment } from '../model/reach.js';
 import { isWorker } from '../model/tasks.js';
-import { countText } from '../model/words.js';
 import { valueOfX } from '../stories/lesson-value.js';
 import type { App } from './app.js';
 import type { Place } from './cluster-layout.js';
@@ -155,7 +155,7 @@ export class NodeFigure {
       return label === 'follower' ? 'asleep' : `${label}, asleep`;
     }
     const isCampaigning = role === 'candidate' || role === 'preCandidate';
-    return `${paused}${label}${isCampaigning ? `: ${countText(node.votes.length, 'vote')}` : ''}`;
+    return `${paused}${label}${isCampaigning ? `: ${plural(node.votes.length, 'vote')}` : ''}`;
   }
 }
 

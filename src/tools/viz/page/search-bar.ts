@@ -1,5 +1,6 @@
 /** Shows the search for bugs in the edited code, and offers the shortest failure. */
 
+import { plural } from '../../../runtime/support/counts.js';
 import { LAB_CHECK, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { paperRuleOf } from '../../labs/paper-rules.js';
 import { type FoundFailure, quickSearch, type SearchProgress } from '../../labs/quick-search.js';
@@ -127,7 +128,7 @@ function raftReport(
 ): SearchReport {
   const labs = Object.keys(passed).join(', ');
   const runs = Object.values(passed).reduce((sum, it) => sum + it, 0);
-  const count = `no violation in ${runs.toLocaleString('en-US')} ${runs === 1 ? 'run' : 'runs'}`;
+  const count = `no violation in ${plural(runs, 'run')}`;
   const state = isDone ? 'done' : 'searching';
   const text = runs === 0 ? '' : `Lab ${labs}: ${count}${isDone ? '.' : ' so far …'}`;
   if (failure === undefined) return { state, text };

@@ -1,10 +1,10 @@
 /** Supplies the imports and the environment variables of a user's system in the browser. */
 
+import { listText } from '../../../runtime/support/list-of.js';
 import * as define from '../../../services/system/define.js';
 import * as peers from '../../../services/system/messaging/peers.js';
 import * as checker from '../../checker/public.js';
 import type { Variables } from '../model/build-status.js';
-import { listText } from '../model/words.js';
 import type { Bundle, BundledFile } from '../play/bundle.js';
 import { standInUses } from '../play/stand-in.js';
 import { StandInHost } from '../play/stand-in-host.js';

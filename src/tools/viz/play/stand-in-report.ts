@@ -1,4 +1,5 @@
 /** Describes the stand-ins of a file, for the command and for the player. */
+import { shortList } from '../../../runtime/support/list-of.js';
 import { type Replacement, UNDECLARED } from './stand-in-host.js';
 
 /** The command shortens longer lists. The player shows all stand-ins. */
@@ -11,7 +12,7 @@ export function replacementLines(replaced: readonly Replacement[], max = ITEMS_M
   const groups = [...Map.groupBy(sorted, (it) => it.reason)];
   const lines = groups.map(([reason, all]) => {
     const names = all.map((it) => it.name);
-    return `${listOf(names, max)} (${reason})`;
+    return `${firstNames(names, max)} (${reason})`;
   });
   const more = lines.splice(max).length;
   return more === 0 ? lines : [...lines, `and ${more} more`];
@@ -33,12 +34,14 @@ export interface ChartGaps {
 export function gapsText(name: string, gaps: ChartGaps): string | undefined {
   const { unknown = [], uncertainLines = [], iterated = [], isConditional } = gaps;
   const lines = uncertainLines.toSorted((a, b) => a - b).map(String);
-  const place = `${lines.length > 1 ? 'lines' : 'line'} ${listOf(lines)}`;
+  const place = `${lines.length > 1 ? 'lines' : 'line'} ${firstNames(lines)}`;
   const differs = 'may differ from the real machine, because';
   const problem = [
-    unknown.length > 0 && `is incomplete, because states or events come from ${listOf(unknown)}`,
+    unknown.length > 0 &&
+      `is incomplete, because states or events come from ${firstNames(unknown)}`,
     lines.length > 0 && `${differs} of a stand-in in ${place}`,
-    iterated.length > 0 && `${differs} a loop, calculation or import uses ${listOf(iterated, 3)}`,
+    iterated.length > 0 &&
+      `${differs} a loop, calculation or import uses ${firstNames(iterated, 3)}`,
     isConditional && `${differs} a stand-in or an environment variable decides a condition`,
   ].find(Boolean);
   const advice =
@@ -46,7 +49,6 @@ export function gapsText(name: string, gaps: ChartGaps): string | undefined {
   return problem ? `the chart '${name}' ${problem}. ${advice}` : undefined;
 }
 
-function listOf(names: readonly string[], max = ITEMS_MAX): string {
-  const more = names.length - max;
-  return names.slice(0, max).join(', ') + (more > 0 ? ` and ${more} more` : '');
+function firstNames(names: readonly string[], max = ITEMS_MAX): string {
+  return shortList(names.slice(0, max), names.length);
 }
