@@ -4,43 +4,34 @@ import { backupBenchmark } from './backup.js';
 import { callsBenchmark } from './calls.js';
 import { capacity } from './capacity.js';
 import { checkerBenchmark } from './checker.js';
-import { diskLog } from './disk-log.js';
 import { durableBenchmark } from './durable.js';
 import { election } from './election.js';
 import { exhaustiveBenchmark } from './exhaustive.js';
 import { failover } from './failover.js';
 import { familiesBenchmark } from './families.js';
 import type { Benchmark } from './framework/benchmark.js';
-import { groupsBenchmark } from './groups.js';
 import { mailbox } from './mailbox.js';
 import { mapReduceBenchmark } from './mapreduce.js';
 import { memory } from './memory.js';
 import { migration } from './migration.js';
-import { pageBenchmark } from './page.js';
 import { pipeline } from './pipeline.js';
 import { reads } from './reads.js';
 import { recovery } from './recovery.js';
 import { replicatedBenchmark } from './replicated.js';
 import { restart } from './restart.js';
-import { scaling } from './scaling.js';
 import { scriptsBenchmark } from './scripts.js';
-import { serversBenchmark } from './servers.js';
 import { simBenchmark } from './sim.js';
 import { slurmBenchmark } from './slurm.js';
 import { soak } from './soak.js';
-import { spawn } from './spawn.js';
 import { stepBenchmark } from './step.js';
 import { storeBenchmark } from './store.js';
 import { throughput } from './throughput.js';
-import { watching } from './watching.js';
 
 export const BENCHMARKS: readonly Benchmark[] = [
   stepBenchmark,
   mailbox,
-  serversBenchmark,
   pipeline,
   throughput,
-  scaling,
   capacity,
   callsBenchmark,
   scriptsBenchmark,
@@ -56,13 +47,8 @@ export const BENCHMARKS: readonly Benchmark[] = [
   soak,
   memory,
   migration,
-  groupsBenchmark,
-  watching,
-  pageBenchmark,
   election,
   failover,
-  spawn,
-  diskLog,
   simBenchmark,
   exhaustiveBenchmark,
   checkerBenchmark,

@@ -9,7 +9,7 @@ type Listed = Pick<Benchmark, 'name' | 'description' | 'options'>;
 /** The benchmarks that are not named here come last, as internals. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Main benchmarks': ['throughput', 'election', 'failover'],
-  'Shards and scaling': ['capacity', 'scaling', 'groups', 'migration'],
+  'Shards and scaling': ['capacity', 'migration'],
   'Storage and memory': ['memory', 'restart', 'recovery', 'backup', 'amplification', 'soak'],
   Workloads: ['store', 'durable', 'reads', 'scripts', 'mapreduce', 'slurm'],
 };

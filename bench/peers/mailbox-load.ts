@@ -1,19 +1,18 @@
 /**
- * The load generator of `bench mailbox` and `bench servers`. A peer either floods others within a
- * window or plays ping-pong. It is independent of the transport: the caller passes in received
- * messages and supplies the send function.
+ * The load generator of `bench mailbox`. A peer either floods others within a window or plays
+ * ping-pong. It is independent of the transport: the caller passes in received messages and
+ * supplies the send function.
  */
 
 /**
- * The message types, stored in byte 0. Byte 1 stores a count minus one. In an ACK, the count is the
- * number of messages acknowledged. In a DATA message, it is the acknowledgement interval. The
- * remaining bytes are padding.
+ * The message types, stored in byte 0. Byte 1 of an ACK stores the number of messages acknowledged,
+ * minus one. The remaining bytes are padding.
  */
 const DATA = 0;
 const ACK = 1;
 const PING = 2;
 
-/** By default, a receiver sends one acknowledgement per this many messages. */
+/** A receiver sends one acknowledgement per this many messages. */
 export const ACK_EVERY = 256;
 /** A sender pauses when this many acknowledgements from one receiver are outstanding. */
 const WINDOW_ACKS = 8;
@@ -21,13 +20,8 @@ const WINDOW_ACKS = 8;
 export interface LoadSpec {
   /** The peers to flood, or the one peer to ping. */
   readonly targets: readonly string[];
-  /** The messages per target. For a flood, a multiple of `ackEvery`. */
+  /** The messages per target. For a flood, a multiple of `ACK_EVERY`. */
   readonly messageCount: number;
-  /**
-   * The number of messages per acknowledgement, from 1 to 256. Default `ACK_EVERY`. Up to eight
-   * times as many messages are in flight.
-   */
-  readonly ackEvery?: number;
   readonly sizeBytes: number;
   readonly kind: 'flood' | 'ping';
 }
@@ -49,7 +43,6 @@ export class MailboxLoad {
     this.#spec = spec;
     this.#data = new Uint8Array(spec.sizeBytes);
     this.#data[0] = spec.kind === 'ping' ? PING : DATA;
-    this.#data[1] = (spec.ackEvery ?? ACK_EVERY) - 1;
     this.#flows.clear();
     for (const target of spec.targets) {
       this.#flows.set(target, { sent: 0, acked: 0 });
@@ -60,13 +53,13 @@ export class MailboxLoad {
   receive(from: string, message: Uint8Array): void {
     if (message[0] === ACK) this.#acknowledged(from, message);
     else if (message[0] === PING) this.#send(from, ackOf(1, message.byteLength));
-    else this.#count(from, (message[1] as number) + 1);
+    else this.#count(from);
   }
 
-  #count(from: string, ackEvery: number): void {
+  #count(from: string): void {
     const received = (this.#receivedFrom.get(from) ?? 0) + 1;
-    this.#receivedFrom.set(from, received % ackEvery);
-    if (received === ackEvery) this.#send(from, ackOf(ackEvery, 8));
+    this.#receivedFrom.set(from, received % ACK_EVERY);
+    if (received === ACK_EVERY) this.#send(from, ackOf(ACK_EVERY, 8));
   }
 
   #acknowledged(from: string, message: Uint8Array): void {
@@ -82,11 +75,11 @@ export class MailboxLoad {
   }
 
   #pump(target: string): void {
-    const { messageCount, kind, ackEvery = ACK_EVERY } = this.#spec as LoadSpec;
+    const { messageCount, kind } = this.#spec as LoadSpec;
     const flow = this.#flows.get(target) as { sent: number; acked: number };
     const limit = Math.min(
       messageCount,
-      flow.acked + (kind === 'ping' ? 1 : WINDOW_ACKS * ackEvery),
+      flow.acked + (kind === 'ping' ? 1 : WINDOW_ACKS * ACK_EVERY),
     );
     for (; flow.sent < limit; flow.sent++) this.#send(target, this.#data);
   }

@@ -15,8 +15,8 @@ import { processesIn, serversIn } from './processes.js';
 
 file.setTimeout(0);
 
-/** One starts servers, and the other blocks its thread and writes to the working directory. */
-const ALWAYS = ['restart', 'disk-log'];
+/** One starts servers, and the other writes to the working directory. */
+const ALWAYS = ['restart', 'mapreduce'];
 
 const OTHERS = BENCHMARKS.map((it) => it.name).filter((it) => !ALWAYS.includes(it));
 const isInTurn = HAS_REPEATS ? rotation(file, 4) : () => false;
@@ -28,7 +28,6 @@ const CASES = [
 
 for (const [name, signal] of CASES) {
   scaledTest(`bench ${name}: ${signal} leaves no process and no directory`, async (t) => {
-    // The path of a test's own directory is too long for Chromium's socket.
     const directory = mkdtempSync(join(tmpdir(), 'interrupt-'));
     t.teardown(() => rmSync(directory, { recursive: true }));
     const words = ['bench', name, '--verbose', '--quick', '--runs', '1000'];

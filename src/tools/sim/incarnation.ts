@@ -36,7 +36,6 @@ import type { SimClock } from './clock.js';
 import type { SimDisk } from './disk.js';
 import { IncarnationArchive } from './incarnation-archive.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
-import { Processor, type WorkCosts } from './processor.js';
 import type { Program, ProgramFactory } from './program.js';
 import type { SimPortContext, SimPorts } from './sim-ports.js';
 import type { Wire } from './wire.js';
@@ -56,8 +55,6 @@ export interface IncarnationOptions {
   readonly files?: (right: LogFiles) => LogFiles;
   /** Records each incarnation's inputs for `replay()`. */
   readonly isRecorded?: boolean;
-  /** The virtual CPU time that work takes. By default, work takes no time. */
-  readonly costs?: WorkCosts;
   /** Numbers each incarnation's requests. By default, all incarnations share one process. */
   readonly requestNumbers?: () => RequestNumbers;
 }
@@ -113,7 +110,6 @@ export class Incarnation {
   #syncedUpTo: number | undefined;
   /** The number of sends and writes left before the failpoint crashes the actor. */
   #effectsLeft = Number.POSITIVE_INFINITY;
-  readonly #processor: Processor;
   #isPaused = false;
   #hasEnded = false;
   #isRunning = false;
@@ -123,9 +119,6 @@ export class Incarnation {
     this.#numbers =
       context.options.requestNumbers?.() ?? new RequestNumbers(0, context.incarnation);
     this.#archive = new IncarnationArchive(context.disk);
-    this.#processor = new Processor(context.kernel, context.options.costs, () =>
-      this.#deliverPending(),
-    );
     const host = this.#host();
     this.#recorder = context.options.isRecorded === true ? recordActor(host) : undefined;
     const { binding } = context;
@@ -200,7 +193,7 @@ export class Incarnation {
 
   /** Whether the actor cannot run now. This is a method because private getters are slow in V8. */
   #isHeld(): boolean {
-    return this.#isPaused || this.#processor.isBusy || this.#hasEnded;
+    return this.#isPaused || this.#hasEnded;
   }
 
   /** Delivers what was held back: completed syncs, queued messages and overdue timers. */
@@ -229,7 +222,6 @@ export class Incarnation {
     }
     const envelope = this.#numbers.incoming(received);
     if (envelope.rpc === 'reply' && !this.#requests.close(envelope.correlation)) return 'stray';
-    this.#processor.message(envelope.payload);
     this.#put({ type: 'message', envelope });
     return undefined;
   }
@@ -291,7 +283,6 @@ export class Incarnation {
     } finally {
       this.#isRunning = false;
     }
-    this.#processor.turnTaken();
   }
 
   #host(): ActorHost<ActorPorts> {
@@ -393,7 +384,6 @@ export class Incarnation {
       this.#requests.open({ to, kind, correlation, deadline });
       this.#setTimeout();
     }
-    this.#processor.message(message.payload);
     wire.send(name, incarnation, this.#numbers.outgoing(message));
   }
 
@@ -403,7 +393,6 @@ export class Incarnation {
     const bytes = wire.slab.copy(record);
     this.#writes.push(bytes);
     this.#writeTokens.push(token);
-    this.#processor.bytes(bytes);
     this.#tokens.note(token, this.#archive.position++);
     kernel.record(name, { type: 'write', token, sizeBytes: bytes.length });
   }

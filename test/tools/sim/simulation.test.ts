@@ -269,22 +269,6 @@ test('sim: while an actor is paused its messages queue, and its timers fire late
   t.end();
 });
 
-test('sim: messages queue while an actor is busy', (t) => {
-  const { sim, got, sink } = makeBench();
-  const costs = { turnMicros: 5000, messageMicros: 1000, kibibyteMicros: 0 };
-  sim.spawn('busy', puppet, { costs });
-  const tell = (text: string): void => {
-    sink.send({ to: 'busy', kind: 'custom', payload: encode([['tell', text]]) });
-  };
-  tell('a');
-  sim.runFor(6000);
-  tell('b');
-  sim.runFor(20_000);
-  // Its boot takes 5 ms; the turn after it 5, and 1 for each of two messages.
-  t.same(got, ['6 a', '13 b']);
-  t.end();
-});
-
 test('sim: a sync that ends while its actor is paused is reported on resume', (t) => {
   const { sim, got, order } = makeBench();
   order(['write', 1], ['tellDurable', 'x']);
