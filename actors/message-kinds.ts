@@ -9,7 +9,7 @@
 export const MESSAGE_KINDS = [
   /** A message of a user's own protocol, or of a test. */
   'custom',
-  // The replicated-log pipeline (`bench pipeline`).
+  // Reserved, so that the later codes stay the same. The labs' network uses `appendResult`.
   'propose',
   'proposeResult',
   'append',

@@ -14,7 +14,6 @@ import { mailbox } from './mailbox.js';
 import { mapReduceBenchmark } from './mapreduce.js';
 import { memory } from './memory.js';
 import { migration } from './migration.js';
-import { pipeline } from './pipeline.js';
 import { reads } from './reads.js';
 import { recovery } from './recovery.js';
 import { replicatedBenchmark } from './replicated.js';
@@ -30,7 +29,6 @@ import { throughput } from './throughput.js';
 export const BENCHMARKS: readonly Benchmark[] = [
   stepBenchmark,
   mailbox,
-  pipeline,
   throughput,
   capacity,
   callsBenchmark,

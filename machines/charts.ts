@@ -6,8 +6,6 @@ import { ignoredByJob, ignoredByMrWorker, ignoredByTask } from './mapreduce/igno
 import { jobMachine } from './mapreduce/job.js';
 import { mrWorkerMachine } from './mapreduce/mr-worker.js';
 import { taskMachine } from './mapreduce/task.js';
-import { ignoredByPipeline } from './pipeline/ignored.js';
-import { pipelineMachine } from './pipeline/machine.js';
 import { ignoredByRaft } from './raft/ignored.js';
 import { raftMachine } from './raft/machine.js';
 import { rsmClientMachine } from './rsm/client.js';
@@ -46,5 +44,4 @@ export const CHARTS: readonly Chart[] = [
   { name: 'replica', machine: replicaMachine, ignored: ignoredByReplica },
   { name: 'store', machine: storeMachine, ignored: ignoredByStore },
   { name: 'instance', machine: instanceMachine, ignored: ignoredByInstance },
-  { name: 'pipeline', machine: pipelineMachine, ignored: ignoredByPipeline },
 ];

@@ -1,12 +1,7 @@
 /**
- * The baseline for `bench pipeline`: worker threads that append each batch to a file, sync it, wait
+ * A baseline of `bench throughput`: worker threads that append each batch to a file, sync it, wait
  * for a majority, apply it to a map and reply. It has no actors, statecharts, router, checksums or
- * recovery.
- *
- * By default the files grow by appending, and the benchmark's targets refer to that mode. With
- * `preallocatedBytes` they are overwritten instead, like Conclave's log, which is the fastest that
- * the disk can do. `BarePipeline` is the client side; this file is also each replica's worker
- * script.
+ * recovery. `BarePipeline` is the client side; this file is also each replica's worker script.
  */
 import { fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,44 +27,29 @@ export interface BarePipelineOptions {
   readonly sizeBytes: number;
   readonly replicas?: number;
   readonly fsync?: boolean;
-  /** If set, overwrite a file of this size in a loop instead of appending. */
-  readonly preallocatedBytes?: number;
 }
 
 interface ReplicaBoot {
   readonly file: string;
   readonly sizeBytes: number;
   readonly fsync: boolean;
-  readonly preallocatedBytes: number;
   /** The leader has one port per follower. A follower has one port to the leader. */
   readonly ports: readonly MessagePort[];
   readonly isLeader: boolean;
 }
 
-/** A file that is appended to or overwritten in a loop, with a sync after each write. */
+/** A file with a sync after each append. */
 class SyncedFile {
   readonly #fd: number;
   readonly #fsync: boolean;
-  readonly #sizeBytes: number;
-  #at = 0;
 
-  constructor({ file, fsync, preallocatedBytes }: ReplicaBoot) {
-    this.#fd = openSync(file, preallocatedBytes > 0 ? 'w' : 'a');
+  constructor({ file, fsync }: ReplicaBoot) {
+    this.#fd = openSync(file, 'a');
     this.#fsync = fsync;
-    this.#sizeBytes = preallocatedBytes;
-    if (preallocatedBytes === 0) return;
-    writeSync(this.#fd, new Uint8Array(preallocatedBytes));
-    fdatasyncSync(this.#fd);
   }
 
   append(bytes: Uint8Array): void {
-    if (this.#sizeBytes === 0) {
-      writeSync(this.#fd, bytes);
-    } else {
-      if (this.#at + bytes.length > this.#sizeBytes) this.#at = 0;
-      writeSync(this.#fd, bytes, 0, bytes.length, this.#at);
-      this.#at += bytes.length;
-    }
+    writeSync(this.#fd, bytes);
     if (this.#fsync) fdatasyncSync(this.#fd);
   }
 }
@@ -159,12 +139,12 @@ export class BarePipeline {
   #ids: number[] = [];
 
   constructor(options: BarePipelineOptions, onCommitted: (id: number) => void) {
-    const { directory, sizeBytes, replicas = 3, fsync = true, preallocatedBytes = 0 } = options;
+    const { directory, sizeBytes, replicas = 3, fsync = true } = options;
     const channels = Array.from({ length: replicas - 1 }, () => new MessageChannel());
     const start = (index: number, ports: MessagePort[]): Worker => {
       const file = join(directory, `bare-${index}`);
       const isLeader = index === 0;
-      const boot: ReplicaBoot = { file, sizeBytes, fsync, preallocatedBytes, ports, isLeader };
+      const boot: ReplicaBoot = { file, sizeBytes, fsync, ports, isLeader };
       const worker = new Worker(new URL(import.meta.url), {
         workerData: boot,
         transferList: ports,

@@ -9,8 +9,6 @@ const EVENTLESS: Readonly<Record<string, RegExp>> = {
   job: /^(hasFailed|is(Map|Reduce|Commit)Phase)$/,
   // Quorums and commit points, which a message, a disk write or a membership change can complete.
   raft: /./,
-  // A choice of the initial state.
-  pipeline: /^(isLeader|undefined)$/,
 };
 
 const DESCRIBED = ['rsm-client', 'job', 'task', 'mr-worker', 'shard', 'mover', 'move', 'instance'];

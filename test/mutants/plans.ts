@@ -34,7 +34,6 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^src\/store\/remote\//, ['remote', 'remote', 'remote-failover']],
   [/^src\/store\/clients\//, ['remote', 'remote', 'servers']],
   [/\/mr-worker|^machines\/mapreduce\//, ['mapreduce']],
-  [/^machines\/pipeline\//, ['pipeline']],
   [/^machines\/(topology|store)\//, ['servers']],
   [/^actors\/client\/|\/rsm\/client/, ['kv', 'shards-distant', 'write-order', ...SHARDS]],
   [/\/(mover|shards)\/|\/adaptive-timeout/, SHARDS],
@@ -65,6 +64,6 @@ export function runsFor(file: string, seeds: number, micros: number): readonly R
 function shareOf(scenario: string, seed: number): number {
   // Most mutants fail in any run at all.
   if (seed <= 2) return 1 / 5;
-  // These scenarios have timeouts of seconds, and their seeds are cheap.
-  return scenario === 'mapreduce' || scenario === 'pipeline' ? 6 : 1;
+  // This scenario has timeouts of seconds, and its seeds are cheap.
+  return scenario === 'mapreduce' ? 6 : 1;
 }

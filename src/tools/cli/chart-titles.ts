@@ -15,7 +15,6 @@ const TITLES: Readonly<Record<string, string>> = {
   replica: 'Replica lifecycle',
   store: 'Server lifecycle',
   instance: 'Durable instance',
-  pipeline: 'Fixed-leader log',
 };
 
 /** Returns the HTML from which the gallery reads the titles. A user's chart has none. */

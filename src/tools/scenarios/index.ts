@@ -11,7 +11,6 @@ import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
 import { linksScenario } from './links/links.js';
 import { mapReduceLab, mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
-import { pipelineScenario } from './pipeline.js';
 import { raftWithBadFiles } from './raft/bad-files.js';
 import { raftElection } from './raft/election.js';
 import { raftFailover } from './raft/failover.js';
@@ -33,7 +32,6 @@ import { writeOrder } from './write-order.js';
 export const SCENARIOS: readonly Scenario[] = [
   exactlyOnce,
   mapReduceScenario,
-  pipelineScenario,
   raftScenario,
   kvScenario,
   redisScenario,

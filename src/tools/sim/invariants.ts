@@ -161,16 +161,6 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   ],
   'mapreduce.early-exit': ['no early exit', 'No worker exits before the output is committed.'],
 
-  // The pipeline, a replicated log with a fixed leader.
-  'pipeline.majority': ['durable commit', 'Every committed entry is durable on a majority.'],
-  'pipeline.matching': ['log matching', "A follower's log is a prefix of its leader's log."],
-  'pipeline.one-value': [
-    'state machine safety',
-    'All replicas apply the same value at each index.',
-  ],
-  'pipeline.order': ['applied in order', 'Entries are applied in index order.'],
-  'pipeline.acknowledged': ['no lost writes', 'An acknowledged entry stays at its index.'],
-
   // The `exactly-once` scenario.
   'ledger.once': ['once', 'Each addition is on disk exactly once, in order.'],
   'ledger.acknowledged': ['acknowledged', 'Every acknowledged addition is on disk.'],

@@ -81,7 +81,7 @@ test('sim: a seed has the same hash as in the library, and a readable trace', as
 
 test('sim: --coverage counts seeds, whatever the number of jobs, and changes no run', async (t) => {
   const run = (seeds: string, ...words: readonly string[]) => {
-    return conclave(['sim', '--scenario', 'pipeline', '--seeds', seeds, ...FAST, ...words]);
+    return conclave(['sim', '--scenario', 'mapreduce', '--seeds', seeds, ...FAST, ...words]);
   };
   const [plain, one, two, text, ...halves] = await Promise.all([
     run('1..4', '--json'),
@@ -93,21 +93,21 @@ test('sim: --coverage counts seeds, whatever the number of jobs, and changes no 
   ]);
   const [a, b] = [JSON.parse(one.stdout), JSON.parse(two.stdout)];
   t.equal(a.traceHash, JSON.parse(plain.stdout).traceHash);
-  t.match(a, { scenario: 'pipeline', firstSeed: 1, lastSeed: 4 });
+  t.match(a, { scenario: 'mapreduce', firstSeed: 1, lastSeed: 4 });
   t.same(a.coverage, b.coverage);
   const joined = new SimCoverage();
   for (const { stdout } of halves) joined.addReport(JSON.parse(stdout).coverage);
   t.same(joined.report(), a.coverage, 'the halves of the range make the whole');
   const { idleCharts, transitions } = a.coverage;
-  t.ok(idleCharts.includes('raft') && !idleCharts.includes('pipeline'));
-  const append = { chart: 'pipeline', state: 'follower', event: 'append' };
-  const found = transitions.filter((way: typeof append) => {
-    return way.state === append.state && way.event === append.event;
+  t.ok(idleCharts.includes('raft') && !idleCharts.includes('mr-worker'));
+  const start = { chart: 'mr-worker', state: 'configuring', event: 'configReceived' };
+  const found = transitions.filter((way: typeof start) => {
+    return way.state === start.state && way.event === start.event;
   });
-  t.match(found, [{ ...append, guard: null, taken: 4, refused: null }]);
+  t.match(found, [{ ...start, guard: null, taken: 4, refused: null }]);
   t.match(
     text.stdout,
-    /\nseeds 1\.\.4 of pipeline: \d+ of \d+ outcomes of transitions covered; not covered: 0 transitions,/,
+    /\nseeds 1\.\.4 of mapreduce: \d+ of \d+ outcomes of transitions covered; not covered: \d+ transitions,/,
   );
 });
 

@@ -42,8 +42,8 @@ function run(seed: number, bug?: string) {
 }
 
 scaledTest('raft: the cluster is safe under all faults and recovers after them', (t) => {
-  const reached = REACHED.map((what) => `raft: ${what}`);
-  checkSample(t, { seeds: SEEDS, sample: [1, 2, 3, 4, 5, 6, 14, 19, 23], run, reached });
+  const reached = [...REACHED.map((what) => `raft: ${what}`), 'fault: rot', 'disk: damage refused'];
+  checkSample(t, { seeds: SEEDS, sample: [1, 2, 3, 4, 5, 6, 14, 18, 19, 23], run, reached });
   t.end();
 });
 

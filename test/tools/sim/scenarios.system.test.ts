@@ -15,7 +15,6 @@ const DURATION_MICROS = 5_000_000;
 const BATCHES: Readonly<Record<string, readonly [seedsOrFile: number | string, bug: string]>> = {
   'exactly-once': ['simulate', 'adds-twice'],
   mapreduce: ['mapreduce', 'reports-before-rename'],
-  pipeline: [30, 'acknowledges-early'],
   raft: ['raft', 'A3-vote-before-disk'],
   kv: ['kv', 'F7-sessions-not-saved'],
   redis: ['redis', 'I4-numbered-executed-again'],

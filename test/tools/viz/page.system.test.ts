@@ -143,7 +143,11 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
   await other.locator('.run-title').click();
   const scenario = other.getByLabel('internal scenario');
   const offered = await other.locator('dialog.setup select:visible').allTextContents();
-  t.notMatch(offered.join(), /pipeline|B1-/, 'internal scenarios and bug codes are folded away');
+  t.notMatch(
+    offered.join(),
+    /exactly-once|B1-/,
+    'internal scenarios and bug codes are folded away',
+  );
   await other.click('dialog.setup summary');
   await scenario.selectOption('mapreduce');
   await other.locator('dialog.setup button.primary').click();
