@@ -1,10 +1,11 @@
-/**
- * Decides whether a stream gets coloured output. We use picocolors because it has no dependencies
- * and loads in under 1 ms.
- */
-import picocolors from 'picocolors';
+/** Decides whether a stream gets coloured output, and styles its text. */
+import { styleText } from 'node:util';
 
-export type Colours = ReturnType<typeof picocolors.createColors>;
+const STYLES = ['bold', 'dim', 'red', 'green', 'yellow'] as const;
+
+export type Colours = Readonly<Record<(typeof STYLES)[number], (text: string) => string>> & {
+  readonly isEnabled: boolean;
+};
 
 export interface ColourOptions {
   readonly isTerminal: boolean;
@@ -21,5 +22,10 @@ export function wantsColour({ isTerminal, env, isPlain }: ColourOptions): boolea
 }
 
 export function coloursFor(options: ColourOptions): Colours {
-  return picocolors.createColors(wantsColour(options));
+  const isEnabled = wantsColour(options);
+  const styles = STYLES.map((style) => [
+    style,
+    (text: string) => (isEnabled ? styleText(style, text, { validateStream: false }) : text),
+  ]);
+  return { ...Object.fromEntries(styles), isEnabled };
 }

@@ -89,7 +89,7 @@ function baseProgram(options: ProgramOptions, write: (text: string) => void): Co
       writeOut: write,
       writeErr: () => {},
       getOutHelpWidth: () => options.columns,
-      getOutHasColors: () => options.colours.isColorSupported,
+      getOutHasColors: () => options.colours.isEnabled,
     })
     .configureHelp({ styleTitle: (title) => options.colours.bold(title) });
   for (const [flags, text] of SHARED_OPTIONS) program.option(flags, text);
