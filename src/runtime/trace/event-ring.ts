@@ -403,7 +403,7 @@ function messageAt({ rows, words, payloads }: EventBatch, row: number): Unplaced
   if (code === SEND) {
     const payload =
       place === NONE ? undefined : payloads.subarray(place, place + recordedBytes(sizeBytes));
-    const said = payload === undefined ? {} : { payload: btoa(String.fromCharCode(...payload)) };
+    const said = payload === undefined ? {} : { payload: payload.toBase64() };
     return { at, actor: from, type: 'send', ...fields, ...said };
   }
   const isSender = code < DROP_RECEIVED;

@@ -58,14 +58,7 @@ export class GoModule {
 
   /** Returns the exports of a new instance, which has its own memory. */
   instantiate({ importObject }: GoRuntime): Record<string, unknown> {
-    this.#wasm ??= compileModule(fromBase64(this.program.wasm));
+    this.#wasm ??= compileModule(Uint8Array.fromBase64(this.program.wasm));
     return this.#wasm.instantiate(importObject) as Record<string, unknown>;
   }
-}
-
-function fromBase64(base64: string): Uint8Array {
-  const text = atob(base64);
-  const bytes = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
-  return bytes;
 }

@@ -38,7 +38,7 @@ export function recordRun(options: ResolvedOptions): Trace {
     const { kernel } = sim;
     if (recordsMachines) {
       sim.watchSends((envelope) => {
-        payload = btoa(String.fromCharCode(...envelope.payload.subarray(0, PAYLOAD_BYTES_MAX)));
+        payload = envelope.payload.subarray(0, PAYLOAD_BYTES_MAX).toBase64();
       });
     }
     const say = (actor: string, text: string): void => sim.mark(`${actor} ${text}`.trim());

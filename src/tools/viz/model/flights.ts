@@ -296,7 +296,7 @@ export class Flights {
       arrivesAt: undefined,
       endPosition: Number.POSITIVE_INFINITY,
       end: undefined,
-      payload: payload === undefined ? undefined : bytesOf(payload),
+      payload: payload === undefined ? undefined : Uint8Array.fromBase64(payload),
     };
     this.#all.push(flight);
     getOrAdd(this.#open, flight.message, () => []).push(flight);
@@ -333,11 +333,6 @@ export class Flights {
   #flight(at: number): Flight {
     return this.#all[at] as Flight;
   }
-}
-
-/** Decodes base64. */
-function bytesOf(text: string): Uint8Array {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
 /** True for the messages of elections, which are drawn even under load. */

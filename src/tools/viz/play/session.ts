@@ -130,15 +130,13 @@ export class Session {
 /** Uses base64url, because chat programs cut links at punctuation. */
 export function encodeSequence(sequence: Sequence): string {
   const bytes = new TextEncoder().encode(JSON.stringify(sequence));
-  const text = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
-  return text.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+  return bytes.toBase64({ alphabet: 'base64url', omitPadding: true });
 }
 
 /** Returns undefined for a corrupt link. The replay checks the steps. */
 export function decodeSequence(text: string): Sequence | undefined {
   try {
-    const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
-    const bytes = Uint8Array.from(binary, (it) => it.charCodeAt(0));
+    const bytes = Uint8Array.fromBase64(text, { alphabet: 'base64url' });
     const sequence: Sequence = JSON.parse(new TextDecoder().decode(bytes));
     const { time, steps, position } = sequence;
     const isInRange = time > 0 && position >= 0 && position <= steps.length;
