@@ -6,7 +6,6 @@ import {
   ON_ALL_SHARDS,
 } from '../../../src/services/redis/store/pipeline.js';
 import { queriesText, shortened } from '../../../src/tools/viz/model/command-text.js';
-import { answerText } from '../../../src/tools/viz/model/words.js';
 
 test('page: Redis commands are shown with their arguments, however they are answered', async (t) => {
   const argv = ['set', 'greeting', 'hello'].map((word) => Buffer.from(word));
@@ -25,11 +24,5 @@ test('page: shortened text keeps its distinguishing part', (t) => {
   t.equal(shortened('client-1 #2', 8), '…1 #2');
   t.equal(shortened('new session', 8), 'session');
   t.equal(shortened('conversation', 8), 'convers…');
-  t.end();
-});
-
-test('page: several groups join', (t) => {
-  t.equal(answerText('group 1,2 joins: configuration 1'), 'groups 1 and 2 join: configuration 1');
-  t.equal(answerText('group 3 leaves: configuration 2'), 'group 3 leaves: configuration 2');
   t.end();
 });

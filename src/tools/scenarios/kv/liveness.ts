@@ -11,20 +11,37 @@ export function unanswered(
   return client && `L8: ${client.name} still waits for ${client.pendingCount} replies`;
 }
 
+interface MissedGoal {
+  readonly invariant: 'L4' | 'L12';
+  readonly problem: string;
+}
+
 /** The live replicas of a group must apply the leader's whole log, and hold no requests. */
-export function lagging(
+export function findLag(
   sim: Simulation,
   live: readonly string[],
   services: ReadonlyMap<string, Rsm>,
-): string | undefined {
+): MissedGoal | undefined {
   const contexts = live.map((name) => sim.state<RaftSnapshot>(name)?.context);
   const lastIndex = contexts.find((it) => it?.leader != null)?.log.lastIndex;
-  if (lastIndex === undefined) return `L4: none of ${live.join(', ')} is the leader`;
+  if (lastIndex === undefined) {
+    return { invariant: 'L4', problem: `none of ${live.join(', ')} is the leader` };
+  }
   for (const name of live) {
     const { replicated, waiterCount = 0 } = services.get(name) ?? {};
     const applied = replicated?.lastApplied;
-    if (applied !== lastIndex) return `L4: ${name} has applied ${applied} of ${lastIndex} entries`;
-    if (waiterCount > 0) return `L12: ${name} still holds ${waiterCount} requests`;
+    if (applied !== lastIndex) {
+      return { invariant: 'L4', problem: `${name} has applied ${applied} of ${lastIndex} entries` };
+    }
+    if (waiterCount > 0) {
+      return { invariant: 'L12', problem: `${name} still holds ${waiterCount} requests` };
+    }
   }
   return undefined;
+}
+
+/** The result of `findLag`, as a scenario's `describe` returns it. */
+export function lagging(...group: Parameters<typeof findLag>): string | undefined {
+  const lag = findLag(...group);
+  return lag && `${lag.invariant}: ${lag.problem}`;
 }

@@ -7,6 +7,7 @@ import type { Client } from '../../../../actors/client/client.js';
 import { decodeChanged, encodeChange } from '../../../../actors/shards/controller-commands.js';
 import type { Change } from '../../../../machines/shards/changes.js';
 import type { GroupSpec, Shard } from '../../../../machines/shards/configuration.js';
+import { listText } from '../../../runtime/support/list-of.js';
 import type { ScenarioRequest } from '../../sim/scenario.js';
 import type { Simulation } from '../../sim/simulation.js';
 import { codeText } from '../code-text.js';
@@ -48,16 +49,14 @@ export class ManualShardClient {
       case 'join': {
         const gids = this.#gids(request['gids']);
         const groups = this.#world.groups.filter(({ gid }) => gids.includes(gid));
-        this.#change(`group ${gids} joins`, { type, groups });
+        this.#change(groupsText(gids, 'join'), { type, groups });
         break;
       }
-      case 'leave':
-        this.#change(`group ${request['gids']} leaves`, {
-          type,
-          gids: this.#gids(request['gids']),
-          isEmptyAllowed: false,
-        });
+      case 'leave': {
+        const gids = this.#gids(request['gids']);
+        this.#change(groupsText(gids, 'leave'), { type, gids, isEmptyAllowed: false });
         break;
+      }
       case 'move': {
         const shards = list(request['shards']).map((shard) => this.#shard(shard));
         const [gid = 0] = this.#gids([request['gid']]);
@@ -138,4 +137,10 @@ export class ManualShardClient {
 function list(value: unknown): readonly unknown[] {
   if (Array.isArray(value) && value.length > 0) return value;
   throw new RangeError('a list of numbers is missing');
+}
+
+/** `group 1 joins`, `groups 1 and 2 join`. */
+function groupsText(gids: readonly number[], verb: string): string {
+  const names = listText(gids.map(String));
+  return gids.length === 1 ? `group ${names} ${verb}s` : `groups ${names} ${verb}`;
 }

@@ -23,7 +23,7 @@ import type { SimActor } from '../../sim/sim-actor.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from '../kv/clients.js';
 import { checkHistories } from '../kv/kv.js';
-import { lagging, unanswered } from '../kv/liveness.js';
+import { findLag, unanswered } from '../kv/liveness.js';
 import { replicaData } from '../kv/replica-data.js';
 import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
 import { CheckedGroup } from '../raft/checked-group.js';
@@ -399,7 +399,7 @@ class ShardsRun {
 
   #behind(members: Replicas): string | undefined {
     const live = this.#liveOf(members);
-    const problem = lagging(this.#world.sim, live, this.#services)?.replace(/^L\d+: /, '');
+    const problem = findLag(this.#world.sim, live, this.#services)?.problem;
     return problem ?? live.map((name) => this.#services.get(name)?.leftover).find(Boolean);
   }
 

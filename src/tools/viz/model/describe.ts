@@ -3,7 +3,6 @@
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
 import { invariantName } from '../../sim/invariants.js';
 import { faultText } from './fault-text.js';
-import { answerText } from './words.js';
 
 /** The categories by which the user can filter events. */
 export const EVENT_GROUPS = [
@@ -86,7 +85,7 @@ export function eventText(event: TraceEvent): string {
     case 'fault':
       return faultText(event.fault, event.detail);
     case 'log':
-      return answerText(event.message);
+      return event.message;
     case 'gap':
       return `${event.events} events are missing here`;
     case 'mark':

@@ -1,7 +1,6 @@
 /** Helpers that format times and sentences. */
 
 import type { Micros } from '../../../../actors/ports.js';
-import { listText } from '../../../runtime/support/list-of.js';
 
 /** Adds a full stop and capitalizes the first word, unless that word is a name such as `n1`. */
 export function sentence(text: string): string {
@@ -18,11 +17,4 @@ export function timeText(micros: Micros, digits = 3): string {
 /** Formats a duration, in milliseconds if it is under a second. */
 export function durationText(micros: Micros): string {
   return micros < 1_000_000 ? `${Math.round(micros / 1000)} ms` : timeText(micros, 1);
-}
-
-/** Rewrites a request's result in the plural if the request concerned several groups. */
-export function answerText(message: string): string {
-  return message.replace(/^group (\d+(?:,\d+)+) (join|leave)s/, (_, gids: string, verb: string) => {
-    return `groups ${listText(gids.split(','))} ${verb}`;
-  });
 }

@@ -1,6 +1,5 @@
 /** Shows the result of a request in the status line as soon as it arrives. */
 import type { Mark } from '../model/marks.js';
-import { answerText } from '../model/words.js';
 import type { App, View } from './app.js';
 
 export class Answers implements View {
@@ -19,7 +18,7 @@ export class Answers implements View {
     const mark = player.recording.marks.before(player.position + 1, 'answer');
     // The result of a tab's opening request must not replace the offer of a lesson.
     const isUnasked = !app.hasActed && document.querySelector('#status.shown #offer') !== null;
-    if (mark !== undefined && mark !== this.#last && !isUnasked) app.notify(answerText(mark.text));
+    if (mark !== undefined && mark !== this.#last && !isUnasked) app.notify(mark.text);
     this.#last = mark;
   }
 }
