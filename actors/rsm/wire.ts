@@ -103,12 +103,6 @@ export function encodeWallRelation({ offsetMicros, lagMicros }: WallRelation): U
   return writer.number(offsetMicros).number(lagMicros).finish();
 }
 
-/** A clock entry of cluster version 1; see `afterReading`. */
-export function encodeClock(unixMicros: number, awayMicrosMax: number): Uint8Array {
-  const writer = new ByteWriter(HEAD_BYTES + 16).u8(CLOCK).number(0);
-  return writer.number(unixMicros).number(awayMicrosMax).finish();
-}
-
 /** Writes the time into an entry that begins at `offset`. */
 export function stamp(bytes: Uint8Array, offset: number, timeMicros: number): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -120,7 +120,7 @@ const CHANGE: Schema<Change> = union('a command', {
 /** The codes below this one belong to `CHANGE`. */
 const FIRST_COMMAND = 16;
 
-const COMMAND = union('a command', {
+export const COMMAND = union('a command', {
   settled: [FIRST_COMMAND, struct({ gid: u32, number: count })],
   load: [17, struct({ gid: u32, number: count, rates: RATES })],
   place: [18, struct({ placement: PLACEMENT })],
@@ -140,14 +140,6 @@ export function encodeChange(change: Change): Uint8Array {
 
 export function encodeSettled(gid: GroupId, number: number): Uint8Array {
   return encode(COMMAND, { type: 'settled', gid, number });
-}
-
-export function encodeLoad(gid: GroupId, number: number, rates: ShardRates): Uint8Array {
-  return encode(COMMAND, { type: 'load', gid, number, rates });
-}
-
-export function encodePlace(placement: Placement): Uint8Array {
-  return encode(COMMAND, { type: 'place', placement });
 }
 
 export function encodeTopology(command: TopologyCommand): Uint8Array {

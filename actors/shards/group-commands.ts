@@ -160,12 +160,6 @@ export function writeAskHead(writer: ByteWriter, shard: Shard): ByteWriter {
   return writer.u8(ASK).u32(shard);
 }
 
-/** `queries` is the output of `encodeQueries`. */
-export function encodeAsk(shard: Shard, queries: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(SHARD_HEAD_BYTES + queries.length);
-  return writeAskHead(writer, shard).raw(queries).finish();
-}
-
 export function encodePull(of: ShardInConfiguration, wanted: WantedChunk): Uint8Array {
   return encode(QUERY, { ...of, type: 'pull', wanted });
 }

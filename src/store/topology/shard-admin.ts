@@ -30,7 +30,6 @@ import {
   type GroupLayout,
   groupOf,
   hasJoined,
-  isChanging,
   wantedVoters,
 } from '../../../machines/topology/layout.js';
 import {
@@ -42,7 +41,7 @@ import { type Abortable, abortable, signalOf } from '../../runtime/support/abort
 import { Deadline } from '../../runtime/support/deadline.js';
 import { ConclaveError, type ErrorCode, hasCode, usage } from '../../runtime/support/errors.js';
 import { checkCallOptions, checkOptions, NUMBER } from '../../runtime/support/misspelt.js';
-import { clearTimeout, setTimeout, sleep } from '../../runtime/support/timers.js';
+import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { type BaseClient, TIMEOUT_MS_MAX } from '../clients/base-client.js';
 import { retryAdminRequest } from '../replicas/admin-retry.js';
 import type { Content } from '../replicas/options.js';
@@ -101,7 +100,6 @@ export interface StoreReport extends ShardSurvey {
 }
 
 const TRANSFER_MS = 10_000;
-const AGAIN_MS = 20;
 
 const CODES: Readonly<Record<ControllerError, ErrorCode>> = {
   groupExists: 'GROUP_EXISTS',
@@ -370,17 +368,6 @@ export class ShardAdmin {
    */
   finishUpgrade(without: readonly string[] = [], options?: Abortable): Promise<void> {
     return this.#call('finishUpgrade', options, async () => this.#store.upgrade?.finish(without));
-  }
-
-  /** Resolves with a group's voters once none of its membership changes is pending. */
-  async settleMembers(gid: GroupId): Promise<readonly string[]> {
-    const deadline = new Deadline(this.#timeoutMs ?? Number.POSITIVE_INFINITY);
-    while (isChanging(this.#group(gid))) {
-      if (deadline.remainingMs <= 0) throw timedOut('the membership change', this.#timeoutMs);
-      await this.query();
-      await sleep(AGAIN_MS);
-    }
-    return committedVoters(this.#group(gid));
   }
 
   /** Makes this server's live replicas of a group write snapshots, so that their logs shrink. */

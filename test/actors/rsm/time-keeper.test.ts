@@ -8,12 +8,12 @@ import { TimeKeeper } from '../../../actors/rsm/time-keeper.js';
 import {
   checkEntry,
   decodeAnswer,
-  encodeClock,
   encodeCommand,
   encodeTime,
   encodeWallRelation,
   stamp,
 } from '../../../actors/rsm/wire.js';
+import { encodeClock } from '../encoders.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;

@@ -8,8 +8,6 @@ import {
   decodeProgress,
   decodeServers,
   encodeChange,
-  encodeLoad,
-  encodePlace,
   encodePlacementQuery,
   encodeProgressQuery,
   encodeQuery,
@@ -20,6 +18,7 @@ import {
 import { ControllerMachine } from '../../../actors/shards/controller-machine.js';
 import type { Change } from '../../../machines/shards/changes.js';
 import { isBalanced } from '../../../src/tools/scenarios/shards/balance.js';
+import { encodeLoad, encodePlace } from '../encoders.js';
 
 const SHARDS = 10;
 

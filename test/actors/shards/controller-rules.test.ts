@@ -1,4 +1,5 @@
 /** The controller's rules for adoption, repair, old snapshots, load reports and announcements. */
+
 import { test } from 'tap';
 import { ByteReader, ByteWriter } from '../../../actors/codec/bytes.js';
 import { encode } from '../../../actors/codec/schema.js';
@@ -10,8 +11,6 @@ import {
   decodeServers,
   decodeTopologyResult,
   encodeChange,
-  encodeLoad,
-  encodePlace,
   encodeQuery,
   encodeServersQuery,
   encodeSettled,
@@ -34,6 +33,7 @@ import {
   WEIGHT_MAX,
 } from '../../../machines/shards/configuration.js';
 import { newGroup, type StoreLayout } from '../../../machines/topology/layout.js';
+import { encodeLoad, encodePlace } from '../encoders.js';
 
 const LAYOUT: StoreLayout = {
   version: 1,

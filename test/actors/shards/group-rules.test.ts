@@ -1,4 +1,5 @@
 /** The rules of a shard group, its mover and its clocks that a normal move does not show. */
+
 import { test } from 'tap';
 import { DEFAULT_MOVER, Mover, type MoverOptions } from '../../../actors/mover/mover.js';
 import { MAIN_TIMER } from '../../../actors/mover/peers.js';
@@ -23,7 +24,6 @@ import {
   decodeGroupStatus,
   decodePulled,
   decodeStepResult,
-  encodeAsk,
   encodeChunk,
   encodeConfigure,
   encodeDelete,
@@ -39,6 +39,7 @@ import {
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
 import { bucketOf, shardOf, slotOf } from '../../../actors/shards/slots.js';
 import { withLimitValues } from '../../limit-values.js';
+import { encodeAsk } from '../encoders.js';
 import { namedCommand, RecordingMachine, snapshotBytesOf } from '../recording-machine.js';
 
 const SECOND = 1_000_000;

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import { encodeGet } from '../../../actors/kv/commands.js';
 import { encodeQueries } from '../../../actors/rsm/wire.js';
-import { encodeAsk } from '../../../actors/shards/group-commands.js';
+import { encodeAsk } from '../encoders.js';
 import { SECOND, SHARD, World } from './move-world.js';
 
 test('shards: the reply to a freeze has the remaining data, so clients wait for no further fetch', (t) => {

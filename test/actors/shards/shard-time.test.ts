@@ -4,15 +4,8 @@ import { encodeAcquire, encodeHolder } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
+import { encodeCommand, encodeQueries, encodeTime, stamp } from '../../../actors/rsm/wire.js';
 import {
-  encodeClock,
-  encodeCommand,
-  encodeQueries,
-  encodeTime,
-  stamp,
-} from '../../../actors/rsm/wire.js';
-import {
-  encodeAsk,
   encodeConfigure,
   encodeOperate,
   encodeSeparateClocks,
@@ -20,6 +13,7 @@ import {
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
 import { ShardSlot } from '../../../actors/shards/shard-slot.js';
 import { ShardTimes, timeIn } from '../../../actors/shards/shard-time.js';
+import { encodeAsk, encodeClock } from '../encoders.js';
 
 const SECOND = 1_000_000;
 const HOUR = 3600 * SECOND;

@@ -1,4 +1,5 @@
 /** The cases that the simulator's clients never cause: invalid frames, floods and wrong tokens. */
+
 import { EventEmitter } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +8,6 @@ import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';
 import type { Envelope } from '../../../actors/ports.js';
 import { encodeQueries, encodeRefused, encodeResults } from '../../../actors/rsm/wire.js';
-import { encodeAsk } from '../../../actors/shards/group-commands.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
 import type { Waiter } from '../../../src/runtime/host/endpoint.js';
 import type { Notice } from '../../../src/runtime/host/notices.js';
@@ -29,6 +29,7 @@ import { RemoteStore } from '../../../src/store/remote/remote-store.js';
 import { checkedPayload, ensure } from '../../../src/store/remote/request-check.js';
 import type { Candidate } from '../../../src/store/remote/server-connector.js';
 import type { Store } from '../../../src/store/store.js';
+import { encodeAsk } from '../../actors/encoders.js';
 import { withLimitValues } from '../../limit-values.js';
 import { ManualLoop } from '../clients/manual-loop.js';
 

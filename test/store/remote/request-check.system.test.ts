@@ -28,7 +28,6 @@ import { Replicated } from '../../../actors/rsm/replicated.js';
 import { SECRET_SESSIONS, Sessions } from '../../../actors/rsm/sessions.js';
 import {
   decodeSession,
-  encodeClock,
   encodeCommand,
   encodeCommands,
   encodeOpenSecretSession,
@@ -47,6 +46,7 @@ import { recordOf } from '../../../src/services/durable/record/header.js';
 import { KV_CONTENT } from '../../../src/services/kv/kv-content.js';
 import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { type CallTarget, checkedPayload } from '../../../src/store/remote/request-check.js';
+import { encodeClock } from '../../actors/encoders.js';
 import { TestCluster } from '../../services/durable/test-cluster.js';
 
 const address = clientAddress('worker', 'me');

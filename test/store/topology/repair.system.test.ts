@@ -1,12 +1,15 @@
 /** Stores that release 0.1.1 damaged. Each had 64 keys in 8 shards before a group was deleted. */
+
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
+import { type GroupLayout, groupOf, isChanging } from '../../../machines/topology/layout.js';
 import { startServer } from '../../../src/services/redis/index.js';
 import { RedisServer } from '../../../src/services/redis/server/serve-redis.js';
 import { unpackReleased } from '../../runtime/storage/released-data.js';
 import { WireClient } from '../../services/redis/wire-client.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 
@@ -58,9 +61,10 @@ test('migration: an interrupted join and add-replica are cleaned up, and files m
   const dataDir = join(root, 'interrupted');
   const server = await startServer({ dataDir, port: 0 });
   t.teardown(() => server.close());
-  const { admin } = server.store;
-  t.same(await admin.settleMembers(1), ['g1n1']);
   const { topology } = RedisServer.storeOf(server);
+  const group = () => groupOf(topology.placement.current, 1) as GroupLayout;
+  await until(() => !isChanging(group()));
+  t.same(group().nodes, ['g1n1']);
   await topology.stopped();
   t.same(server.nodes, ['c1', 'g1n1']);
   t.same(readdirSync(join(dataDir, 'actors')).sort(), ['c1', 'g1n1', 'journal.0', 'redis-port']);
