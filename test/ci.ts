@@ -20,6 +20,8 @@ import { type Counts, resultLine, TestRun } from './test-run.js';
 const RESULTS = join(COMPILED, 'results.json');
 const NO_TESTS: Counts = { passed: 0, failed: 0, skipped: 0 };
 const CHECK_SECONDS = 170;
+/** It is not part of `npm run check`, which needs only Node.js. */
+const SHELLCHECK = "git ls-files -z '*.sh' .ci/run | xargs -0 shellcheck";
 
 const suite = process.argv[2] === 'extended' ? 'extended' : 'system';
 const isRecording = process.env['RECORD_DURATIONS'] === '1';
@@ -59,7 +61,11 @@ const quickTests: Job = {
 endAllOnSignal();
 const testRun = new TestRun();
 // A release must pass both suites, so the extended one does not repeat the checks or `npm test`.
-const checks = [checkJob('npm run check', CHECK_SECONDS), checkJob('node lint/audit.mjs', 1)];
+const checks = [
+  checkJob('npm run check', CHECK_SECONDS),
+  checkJob('node lint/audit.mjs', 1),
+  checkJob(SHELLCHECK, 1),
+];
 const jobs = [
   ...(suite === 'system' ? [quickTests, ...checks] : []),
   ...testRun.jobsFor(filesOf(suite), suite),
