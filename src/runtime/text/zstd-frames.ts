@@ -1,7 +1,8 @@
 /**
- * Finds the frame boundaries in zstd data (RFC 8878) from its frame and block headers. Node.js
- * ignores an incomplete frame header and other bytes after a frame. Deno decompresses only the
- * first frame and accepts a truncated one. The caller therefore passes one whole frame at a time.
+ * Finds the frame boundaries in zstd data (RFC 8878) from its frame and block headers, so that the
+ * caller can decompress one whole frame at a time. zlib's option `rejectGarbageAfterEnd` is no
+ * substitute. Node.js lacks it before 26.5, and Bun 1.5 ignores trailing bytes despite it. With it,
+ * Deno 2.9 refuses a second frame, and still accepts a truncated one.
  */
 
 const FRAME_MAGIC = 0xfd2fb528;
