@@ -1,7 +1,9 @@
 /** Draws a machine in any format with one call. */
+
 import type { AnyStateMachine } from 'xstate';
 import { chartModel } from '../../runtime/chart-model/extract.js';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
+import { checkOptions, STRING } from '../../runtime/support/misspelt.js';
 import { toDot } from './dot.js';
 import { toGallery } from './gallery.js';
 import { toJson } from './json.js';
@@ -55,9 +57,11 @@ const VIEWS: Readonly<Record<string, Drawer>> = {
  */
 export async function drawMachine(
   machine: AnyStateMachine,
-  { format = 'svg', view = 'overview', name }: DrawOptions = {},
+  options: DrawOptions = {},
 ): Promise<string> {
-  return drawModel(chartModel(name === undefined ? machine : { name, machine }), { format, view });
+  checkOptions('drawMachine', options, { format: 0, view: 0, name: STRING });
+  const { name } = options;
+  return drawModel(chartModel(name === undefined ? machine : { name, machine }), options);
 }
 
 export async function drawModel(

@@ -1,5 +1,6 @@
 /** Computes the positions of everything in an overview. */
 
+import { BOOLEAN, checkOptions } from '../../runtime/support/misspelt.js';
 import { eventListOf, FOLDING, placeEvents } from './event-list.js';
 import { boundsOf, type Point, type Rect, type Size } from './geometry.js';
 import { extentOf, layoutOnGrid } from './grid-layout.js';
@@ -77,6 +78,8 @@ export async function layoutOverview(
   overview: Overview,
   options: OverviewLayoutOptions = {},
 ): Promise<OverviewLayout> {
+  const rules = { badges: 0, foldEvents: BOOLEAN, keepEvents: 0, size: 0 };
+  checkOptions('layoutOverview', options, rules);
   return layoutWith(overview, options);
 }
 

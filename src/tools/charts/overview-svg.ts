@@ -3,7 +3,9 @@
  * gallery and the visualizer can highlight them and show their details. Each event's label has
  * `data-transitions`, a JSON list of source paths and indexes. A list's toggle has `data-fold`.
  */
+
 import { isInside } from '../../runtime/chart-model/paths.js';
+import { BOOLEAN, checkOptions } from '../../runtime/support/misspelt.js';
 import { n, type Point, pair, type Rect } from './geometry.js';
 import type { OverviewArrow, OverviewState } from './overview.js';
 import {
@@ -39,7 +41,9 @@ export interface SvgOptions {
  * @example
  * writeFileSync('raft.svg', overviewSvg(await layoutOverview(overviewOf(model))));
  */
-export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOptions = {}): string {
+export function overviewSvg(layout: OverviewLayout, options: SvgOptions = {}): string {
+  checkOptions('overviewSvg', options, { embedded: BOOLEAN });
+  const { embedded = false } = options;
   const { overview, origin, width, height } = layout;
   const states = new Map(
     [rootOf(overview), ...overview.states].map((state) => [state.path, state]),

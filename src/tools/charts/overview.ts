@@ -9,6 +9,7 @@
  * - `from: [key, …]` on a parent's transition lists the children in which its guard can be true.
  * - `secondary: true` on a transition adds it to another arrow between the same states, if any.
  */
+
 import {
   behaviourLines,
   causeText,
@@ -25,6 +26,7 @@ import {
   targetsOf,
 } from '../../runtime/chart-model/model.js';
 import { isInside } from '../../runtime/chart-model/paths.js';
+import { checkOptions, ValueRule } from '../../runtime/support/misspelt.js';
 
 /**
  * The states and arrows of a chart's overview. Parents come before their children in `states`.
@@ -105,6 +107,12 @@ export interface OverviewOptions {
   readonly unfold?: boolean | readonly string[];
 }
 
+const PATHS = new ValueRule('a list of paths', Array.isArray);
+const SELECTION = new ValueRule('a boolean or a list of paths', (it) => {
+  return typeof it === 'boolean' || Array.isArray(it);
+});
+const OPTION_RULES = { expand: SELECTION, collapse: PATHS, unfold: SELECTION };
+
 /** One transition between two visible states. */
 interface Link {
   readonly from: string;
@@ -121,6 +129,7 @@ interface Link {
  * console.log(overview.states.map(({ path }) => path));
  */
 export function overviewOf({ name, root }: ChartModel, options: OverviewOptions = {}): Overview {
+  checkOptions('overviewOf', options, OPTION_RULES);
   const tree = new VisibleTree(root, options);
   const summaryOf = summarizer(root);
   const links = statesOf(root).flatMap((owner) => {

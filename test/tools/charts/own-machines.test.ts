@@ -12,6 +12,9 @@ import {
   chartModel,
   drawMachine,
   exportNotes,
+  layoutOverview,
+  overviewOf,
+  overviewSvg,
   toConfig,
   toDot,
   toJson,
@@ -108,4 +111,15 @@ test('drawMachine: rejects other values, formats and views', async (t) => {
   await t.rejects(drawMachine({ states: {} } as never), /result of createMachine/);
   await t.rejects(drawMachine(order, { format: 'png' as never }), /no format 'png'; use svg/);
   await t.rejects(drawMachine(order, { view: 'all' as never }), /no view 'all'/);
+});
+
+test('charts: every function with options refuses unknown and invalid ones', async (t) => {
+  const model = chartModel(order);
+  const layout = await layoutOverview(overviewOf(model));
+  const refusal = (message: RegExp) => ({ code: 'USAGE', message });
+  await t.rejects(drawMachine(order, { fromat: 'dot' } as never), refusal(/mean 'format'/));
+  t.throws(() => overviewOf(model, { expanded: true } as never), refusal(/no option 'expanded'/));
+  t.throws(() => overviewOf(model, { collapse: 'a' } as never), refusal(/a list of paths/));
+  await t.rejects(layoutOverview(layout.overview, { badge: 1 } as never), refusal(/'badges'/));
+  t.throws(() => overviewSvg(layout, { embed: true } as never), refusal(/mean 'embedded'/));
 });

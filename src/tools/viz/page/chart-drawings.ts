@@ -87,7 +87,8 @@ export async function drawingOf(chart: Chart, detail: Detail, isNarrow: boolean)
   const { model, prebuilt, layoutOptions, pane } = chart;
   checkDrawable(model);
   const isDefault = isDefaultDetail(detail);
-  const wanted = detail.isFull ? { expand: true } : detail;
+  const { expand, collapse, unfold } = detail;
+  const wanted = detail.isFull ? { expand: true } : { expand, collapse, unfold };
   const overview = isDefault ? firstOverviewOf(model) : overviewOf(model, wanted);
   let text = isDefault ? prebuilt?.[isNarrow ? 1 : 0]?.outerHTML : undefined;
   if (text === undefined) {
