@@ -6,7 +6,11 @@
  * and the variance of such delays. This detector uses maxima, because garbage collection and
  * scheduling cause rare, long delays. The maxima expire by the clock, because an idle group takes
  * no samples.
+ *
+ * The delay of a leader that was replaced meanwhile counts only for that node. Its pause says
+ * nothing about its successor, whose own failure must still be detected quickly.
  */
+import type { NodeId } from './configuration.js';
 import type { Micros } from './messages.js';
 
 /** The follower waits for this multiple of a remembered delay. */
@@ -18,7 +22,7 @@ const DELAY_FACTOR = 5;
 const SHORT_DELAY = { microsMax: 30_000, factor: 2 };
 /**
  * The longest delay counts for this long. A leader that pauses again within this time is kept, so
- * pauses cause at most one election in this time.
+ * the pauses of one node cause at most one election in this time.
  */
 const LONGEST_FOR_MICROS: Micros = 14_000_000;
 /** A recurring delay fades to nothing over this time. */
@@ -47,21 +51,41 @@ export interface AnswerDelays {
    * it fades slowly.
    */
   readonly recurring: Peak;
+  /** The longest recent delay of each node that had lost the leadership when it answered. */
+  readonly pauses: readonly (Peak & { readonly node: NodeId })[];
 }
 
 const NO_PEAK: Peak = { micros: 0, at: 0 };
-export const NO_DELAYS: AnswerDelays = { samples: 0, longest: NO_PEAK, recurring: NO_PEAK };
+export const NO_DELAYS: AnswerDelays = {
+  samples: 0,
+  longest: NO_PEAK,
+  recurring: NO_PEAK,
+  pauses: [],
+};
 
-/** The wait that the remembered delays justify at the time `now`. */
-export function learnedWait({ longest, recurring }: AnswerDelays, now: Micros): Micros {
-  const longestMicros = longestAt(longest, now);
+/** The wait for this leader that the remembered delays justify at the time `now`. */
+export function learnedWait(delays: AnswerDelays, leader: NodeId | null, now: Micros): Micros {
+  const { longest, recurring } = delays;
+  const longestMicros = Math.max(longestAt(longest, now), pauseOf(delays, leader, now));
   const factor = longestMicros < SHORT_DELAY.microsMax ? SHORT_DELAY.factor : DELAY_FACTOR;
   return Math.max(factor * longestMicros, DELAY_FACTOR * recurringAt(recurring, now));
 }
 
-/** Adds the delay of an answer that arrived at the time `now`. */
+/** Adds the delay of a former leader's answer, which arrived at the time `now`. */
+export function withPause(
+  delays: AnswerDelays,
+  node: NodeId,
+  micros: Micros,
+  now: Micros,
+): AnswerDelays {
+  if (micros < pauseOf(delays, node, now)) return delays;
+  const others = delays.pauses.filter((it) => it.node !== node && longestAt(it, now) > 0);
+  return { ...delays, pauses: [...others, { node, micros, at: now }] };
+}
+
+/** Adds the delay of the leader's answer, which arrived at the time `now`. */
 export function withDelay(delays: AnswerDelays, micros: Micros, now: Micros): AnswerDelays {
-  const { samples } = delays;
+  const { samples, pauses } = delays;
   const longest = decayed(delays.longest, samples);
   const recurring = decayed(delays.recurring, samples);
   const longestMicros = longestAt(longest, now);
@@ -70,7 +94,13 @@ export function withDelay(delays: AnswerDelays, micros: Micros, now: Micros): An
     samples: samples + 1,
     longest: micros >= longestMicros ? { micros, at: now } : longest,
     recurring: recurred >= recurringAt(recurring, now) ? { micros: recurred, at: now } : recurring,
+    pauses,
   };
+}
+
+function pauseOf({ pauses }: AnswerDelays, node: NodeId | null, now: Micros): Micros {
+  for (const pause of pauses) if (pause.node === node) return longestAt(pause, now);
+  return 0;
 }
 
 function decayed({ micros, at }: Peak, samples: number): Peak {

@@ -28,10 +28,11 @@ import { shortestTimeout } from './timing.js';
 
 /**
  * For a follower that is catching up from a snapshot, the leader retains up to this many times the
- * snapshot's size, or `CATCH_UP_BYTES_MIN` if that is more. For any other follower it retains the
- * snapshot's size, beyond which sending the snapshot is cheaper.
+ * snapshot's size. For any other follower it retains the snapshot's size, beyond which sending the
+ * snapshot is cheaper.
  */
 const CATCH_UP_SNAPSHOTS = 4;
+/** The limit is never lower. A small snapshot is cheap to send, but its restore is not free. */
 export const CATCH_UP_BYTES_MIN = limit('raft.catchUpBytes', 64 * 1024 * 1024, [256, 8192]);
 
 /**
@@ -70,12 +71,12 @@ interface Compaction {
 export function firstRetained(context: RaftContext, compaction: Compaction): Index | undefined {
   const { index, snapshotBytes, now, retainedBytesMax = Number.POSITIVE_INFINITY } = compaction;
   const { log, leader, options } = context;
-  const catchUpBytes = Math.max(CATCH_UP_SNAPSHOTS * snapshotBytes, CATCH_UP_BYTES_MIN());
   let oldest: Index | undefined;
   for (const { 1: progress } of leader?.progress ?? []) {
     const first = firstNeeded(log, progress, index);
     if (first < log.firstIndex || first > index - options.keepEntries) continue;
-    const bytesMax = progress.isCatchingUp ? catchUpBytes : snapshotBytes;
+    const snapshots = progress.isCatchingUp ? CATCH_UP_SNAPSHOTS : 1;
+    const bytesMax = Math.max(snapshots * snapshotBytes, CATCH_UP_BYTES_MIN());
     const fits = bytesOf(log, first, index) <= Math.min(bytesMax, retainedBytesMax);
     if (fits && !isSilent(context, progress, now)) oldest = Math.min(first, oldest ?? first);
   }

@@ -11,7 +11,7 @@
  * An answer does not restart the election timeout, which thus remains the upper bound. A node that
  * has stepped down may answer a probe exactly as a leader does.
  */
-import { learnedWait, withDelay } from './answer-delays.js';
+import { learnedWait, withDelay, withPause } from './answer-delays.js';
 import type { NodeId } from './configuration.js';
 import { probeLeader } from './failover.js';
 import type { EventOf, Micros } from './messages.js';
@@ -38,7 +38,8 @@ function toleranceMicros({ options }: RaftContext): Micros {
 }
 
 function answerTimeout(context: RaftContext, now: Micros): Micros {
-  return Math.max(toleranceMicros(context), learnedWait(context.silence.delays, now));
+  const { silence, leaderId } = context;
+  return Math.max(toleranceMicros(context), learnedWait(silence.delays, leaderId, now));
 }
 
 /** When the leader's next message is late. A leader that is not busy sends only heartbeats. */
@@ -130,10 +131,14 @@ export function probeLateLeader(context: RaftContext, { now }: Timed): Result {
 
 /** Learns from an answer. A delay of a whole election timeout was a failure, and is not learned. */
 export function learnDelay(context: RaftContext, { now }: Timed): Result {
-  const { delays, probedAt } = context.silence;
+  const { delays, probed, probedAt } = context.silence;
   const answered = withDetector(context, { probed: null, messageAt: now });
   if (!hasRecentProbe(context, now)) return awaitMessage(answered, now);
-  const learned = withDelay(delays, now - (probedAt as Micros), now);
+  const micros = now - (probedAt as Micros);
+  const learned =
+    probed === context.leaderId
+      ? withDelay(delays, micros, now)
+      : withPause(delays, probed as NodeId, micros, now);
   return awaitMessage(withDetector(answered, { delays: learned }), now);
 }
 

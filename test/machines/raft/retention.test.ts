@@ -80,6 +80,8 @@ class Leader {
 function sendingSnapshot(): Leader {
   const leader = new Leader();
   leader.write(2);
+  // The host has no space for the entries that the learner needs.
+  leader.heartbeat(0);
   leader.heartbeat();
   leader.replyToChunk(3, false);
   return leader;
@@ -141,12 +143,17 @@ test('retention: it ends for a dead follower, on a full disk, and with the leade
   }
 });
 
-test('retention: any lagging follower gets the log if that is smaller than the snapshot', async (t) => {
-  const leader = new Leader();
-  leader.write(10, 20 * MB);
-  t.equal(leader.retained, 11);
-  leader.write(11, 20 * MB);
-  t.equal(leader.retained, 0);
+test("retention: any lagging follower gets the log up to 64 MiB, or the snapshot's size", async (t) => {
+  for (const [snapshotMb, limit] of [
+    [1, 64],
+    [80, 80],
+  ] as const) {
+    const leader = new Leader();
+    leader.write(limit - 1, snapshotMb * MB);
+    t.equal(leader.retained, limit);
+    leader.write(2, snapshotMb * MB);
+    t.equal(leader.retained, 0);
+  }
 });
 
 test('retention: a RaftCluster leaves disk space for the next snapshot of each node', async (t) => {

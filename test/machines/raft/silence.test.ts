@@ -157,8 +157,8 @@ test("silence: a follower's own slow disk neither delays nor teaches it", async 
   t.equal(millisUntilCampaign(makeBusy(a)), 81);
 });
 
-test('silence: a follower learns from a leader that it replaced too early', async (t) => {
-  const waitAfterReturn = (delayMs: number) => {
+test('silence: the delay of a leader that was replaced too early counts only for it', async (t) => {
+  const waitAfterReturn = (delayMs: number, leader: 'b' | 'c') => {
     const a = makeBusy(idleFollower());
     a.advance(40 + 50);
     for (let ms = 50; ms <= delayMs; ms += 50) {
@@ -166,10 +166,12 @@ test('silence: a follower learns from a leader that it replaced too early', asyn
       if (ms < delayMs) a.advance(50);
     }
     a.from('c').preVoteResult({ term: 2, isGranted: false });
-    return millisUntilCampaign(makeBusy(a, 'b'));
+    a.from(leader).appendEntries({ term: 4 });
+    return millisUntilCampaign(makeBusy(a, leader));
   };
-  t.equal(waitAfterReturn(50), 40 + 250 + 20);
-  t.equal(waitAfterReturn(600), 40 + 40 + 20, 'that leader had really failed');
+  t.equal(waitAfterReturn(50, 'c'), 40 + 250 + 1);
+  t.equal(waitAfterReturn(50, 'b'), 40 + 40 + 20, 'its successor is replaced as quickly as ever');
+  t.equal(waitAfterReturn(600, 'c'), 40 + 40 + 1, 'that leader had really failed');
 });
 
 test('silence: answers without heartbeats do not postpone the election timeout', async (t) => {

@@ -3,7 +3,8 @@
  * No host sends a failure hint. A run has four steps:
  *
  * 1. On a fast network, a leader freezes or is cut off while its group is busy, idle or asleep. The
- *    followers must replace it long before their election timeout (L21).
+ *    followers must replace it long before their election timeout (L21). That also holds just after
+ *    they have replaced a leader that only paused.
  * 2. The leader pauses for longer and longer, or the network becomes slow and lossy. The followers
  *    must learn that, and keep the leader (L2).
  * 3. The leader freezes. Whatever they have learned, the followers must replace it (L1).
@@ -72,6 +73,17 @@ const BUGS: RaftBugs = {
         const [next, effects] = right.learnDelay(context, event);
         const delays = { ...NO_DELAYS, samples: next.silence.delays.samples };
         return [changeContext(next, { silence: { ...next.silence, delays } }), effects];
+      },
+    },
+  },
+  'pause-counts-for-successor': {
+    what: "a follower waits longer for its leader because of the previous leader's pause",
+    caughtBy: ['L21'],
+    reducers: {
+      learnDelay: (context, event) => {
+        const asLeader = changeContext(context, { leaderId: context.silence.probed });
+        const [next, effects] = right.learnDelay(asLeader, event);
+        return [changeContext(next, { leaderId: context.leaderId }), effects];
       },
     },
   },
@@ -184,6 +196,7 @@ class SilenceRun {
     // With fewer than three nodes, the others cannot elect a leader.
     if (this.#names.length >= 3) {
       for (const activity of ACTIVITIES) yield* this.#failOverQuickly(activity);
+      yield* this.#failOverAfterPause();
       yield* this.#warmUp();
       yield* random.bernoulli(1, 2) ? this.#pauseLeader() : this.#slowNetwork();
       yield* this.#silenceLeader('L1', 3 * CLUSTER_OPTIONS.electionMaxMicros);
@@ -203,6 +216,22 @@ class SilenceRun {
     yield* this.#idle(idleMicros);
     yield* this.#silenceLeader('L21', failoverMicros);
     this.#world.sim.sometimes(`raft: silent leader replaced while ${name}`);
+  }
+
+  /** The first leader returns early enough for the followers to learn its delay. */
+  *#failOverAfterPause(): Steps {
+    const { sim } = this.#world;
+    const { failoverMicros } = ACTIVITIES[0];
+    yield* this.#warmUp();
+    const { name } = this.#leader;
+    sim.kernel.choices.require('fault', name, 'pauses');
+    sim.pause(name);
+    yield 2 * failoverMicros;
+    sim.resume(name);
+    yield SECOND;
+    yield* this.#silenceLeader('L21', failoverMicros);
+    // The next steps begin with followers that remember no pause.
+    yield* this.#idle(FORGOTTEN.afterMicros);
   }
 
   *#failOverAfterHiccups(): Steps {
