@@ -9,13 +9,13 @@ import { compileFunction } from 'node:vm';
 import type { Jiti } from 'jiti';
 import type { ImportSite } from './commonjs.js';
 import type { CompiledFile } from './compiled.js';
-import { importedPath, jitiFor } from './jiti.js';
+import { DECORATOR_HEAD, hasDecorators, importedPath, jitiFor } from './jiti.js';
 import { problemOf, type SyntaxNode, type SyntaxPath } from './syntax.js';
 
 /** These plugins of jiti convert a module to CommonJS, and no option of jiti turns them off. */
 const TO_COMMONJS = /^transform-modules-commonjs$|import-meta/;
 const TYPESCRIPT = /\.([cm]?ts|tsx)$/;
-const ASSIGNS_EXPORTS = /^\s*(export\s*=|module\.exports\b|exports\.)/m;
+const MENTIONS_EXPORTS = /\b(export\s*=|module\.exports\b|exports\.)/;
 const REQUIRE = "process.getBuiltinModule('module').createRequire(import.meta.url)";
 const INTEROP = JSON.stringify(fileURLToPath(new URL('./commonjs.js', import.meta.url)));
 /** Defines the globals that CommonJS or a bundler would provide. */
@@ -76,17 +76,27 @@ class FileRewriter {
     this.#compiledAt = compiledAt;
   }
 
-  /** Babel reads one file at a time, so it cannot know that a re-exported name is a type. */
+  /**
+   * Babel reads one file at a time. It cannot know that an imported name is a type, if the name is
+   * exported again or appears in the metadata of a decorator.
+   */
   beforeTypesAreRemoved(program: SyntaxPath): void {
     this.types = program.get('body').flatMap(exportedNames);
+    const isDecorated = hasDecorators(program);
+    if (isDecorated) this.head = DECORATOR_HEAD;
     for (const { node } of program.get('body')) {
       if (!node.source) continue;
+      // Without its attribute, a JSON file has named exports too.
+      if (String(node.source.value).endsWith('.json')) {
+        Object.assign(node, { attributes: [], assertions: [] });
+      }
       if (node.type === 'ExportAllDeclaration') this.reexported.push(this.#targetOf(node));
       for (const item of node.specifiers ?? []) {
         const uses = item.imported && program.scope.getBinding(item.local?.name)?.referencePaths;
         const exported = (uses?.map((use) => use.parent) ?? [item]).filter((it) => it.exported);
         const name = nameOf(item.imported ?? item.local);
-        if (exported.length === 0 || !this.#isType(name, this.#targetOf(node))) continue;
+        if ((exported.length === 0 && !isDecorated) || !this.#isType(name, this.#targetOf(node)))
+          continue;
         for (const it of [item, ...exported]) {
           Object.assign(it, { importKind: 'type', exportKind: 'type' });
         }
@@ -105,14 +115,14 @@ class FileRewriter {
       const imports = statements.filter(({ type }) => type === 'ImportDeclaration');
       const bind = (it: SyntaxNode) =>
         this.#bind(it, `require(${JSON.stringify(it.source?.value)})`);
-      this.head = `'use strict';${imports.map(bind).join('')}`;
+      this.head = `'use strict';${this.head}${imports.map(bind).join('')}`;
       // Babel adds `export {}` if it has removed all imports.
       program.node.body = statements.filter(({ type }) => !/^(Im|Ex)port/.test(type));
       return;
     }
     for (const name of used) this.head += GLOBALS[name] ?? '';
     for (const [at, node] of statements.entries()) {
-      if (node.type !== 'ImportDeclaration' || !isCommonJs(this.#targetOf(node))) continue;
+      if (node.type !== 'ImportDeclaration' || !this.#isCommonJs(this.#targetOf(node))) continue;
       // The import itself stays, so that the modules run in the same order.
       const local = { type: 'Identifier', name: `_conclaveImport${at}` };
       this.head += this.#bind(node, local.name);
@@ -142,6 +152,13 @@ class FileRewriter {
   /** Returns '' unless the statement imports a file. */
   #targetOf({ source }: SyntaxNode): string {
     return importedPath(this.#jiti, String(source?.value)) ?? '';
+  }
+
+  #isCommonJs(path: string): boolean {
+    if (!TYPESCRIPT.test(path)) return /\.c?js$/.test(path) && isScript(path);
+    // The test of the text saves compiling each import here, in a deep recursion.
+    const mayBe = MENTIONS_EXPORTS.test(readFileSync(path, 'utf8'));
+    return mayBe && this.#compiledAt(path)?.format === 'commonjs';
   }
 
   #isType(name: string, target: string): boolean {
@@ -190,12 +207,9 @@ function globalsIn(program: SyntaxPath): Record<'used' | 'tested', Set<string>> 
   return found;
 }
 
-/** A wrong `true` is harmless, because `exportsOf` accepts an ES module too. */
-function isCommonJs(path: string): boolean {
-  if (TYPESCRIPT.test(path)) return ASSIGNS_EXPORTS.test(readFileSync(path, 'utf8'));
-  if (!/\.c?js$/.test(path)) return false;
+/** Node.js tells CommonJS from an ES module in the same way. */
+function isScript(path: string): boolean {
   try {
-    // Node.js detects the format in the same way.
     compileFunction(readFileSync(path, 'utf8'));
     return true;
   } catch {

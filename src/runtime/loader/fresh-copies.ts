@@ -11,7 +11,8 @@ import type { Jiti } from 'jiti';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { MODULE_FILE, TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
 import { exportsOf } from './commonjs.js';
-import { importedPath, jitiFor } from './jiti.js';
+import { isCompiled } from './hooks.js';
+import { DECORATOR_HEAD, hasDecorators, importedPath, jitiFor } from './jiti.js';
 import { sourceText } from './sources.js';
 import type { SyntaxPath } from './syntax.js';
 
@@ -79,11 +80,19 @@ function ownFileOf(id: string, importer: string, jiti: Jiti): string {
 function compile(filename: string) {
   const jiti = jitiFor(filename);
   let isModule = false;
+  let head = '';
   const pre = ({ path: program }: { path: SyntaxPath }): void => {
+    if (hasDecorators(program)) head = DECORATOR_HEAD;
     for (const { node } of program.get('body')) {
       isModule ||= node.type.startsWith('Export') && node.exportKind !== 'type';
       if (node.source) Object.assign(node.source, { value: IMPORT + node.source.value });
     }
+    if (isCompiled(filename)) return;
+    // Babel removes an import whose names are unused, but Node.js runs its file.
+    program.node.body = program.get('body').flatMap(({ node }) => {
+      const isRun = node.type === 'ImportDeclaration' && node.importKind !== 'type';
+      return isRun ? [{ ...node, specifiers: [] }, node] : [node];
+    });
   };
   const result = jiti.options.transform?.({
     filename,
@@ -95,7 +104,7 @@ function compile(filename: string) {
   return {
     jiti,
     isModule,
-    body: compileFunction(result.code, [...PARAMETERS, ...HELPERS], { filename }),
+    body: compileFunction(head + result.code, [...PARAMETERS, ...HELPERS], { filename }),
     paths: new Map<string, string>(),
     packages: new Map<string, unknown>(),
   };

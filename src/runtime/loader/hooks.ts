@@ -43,6 +43,8 @@ const linking = new Map<string, string[]>();
 const linkedByNode = new Set<string>();
 /** The checksum that each of the user's own files had when a module first imported it. */
 const ownFiles = new Map<string, number>();
+/** The paths of the user's files that TypeScript imports, directly or not. */
+const belowTypeScript = new Set<string>();
 const compiling = new Set<string>();
 const resolvers = new Map<string, ReturnType<typeof jitiFor>>();
 let copies = 0;
@@ -113,6 +115,11 @@ function copyNameOf(url: string): string {
   return (url.includes(COPY) && URL.parse(url)?.searchParams.get(COPY)) || '';
 }
 
+/** Whether a file gets the rules of TypeScript instead of those of Node.js. */
+export function isCompiled(path: string): boolean {
+  return TYPESCRIPT_FILE.test(path) ? !linkedByNode.has(path) : path.endsWith('.jsx');
+}
+
 function isPlainLibrary(path: string): boolean {
   return isLibrary(path) && !TYPESCRIPT_FILE.test(path);
 }
@@ -142,6 +149,9 @@ const resolve: ResolveHookSync = (specifier, context, next) => {
   if (path === undefined || isConclave(path)) return found;
   const isOwn =
     importer === undefined || (ownFiles.has(importer) && isOwnImport(path, importer, specifier));
+  if (isOwn && importer && (TYPESCRIPT_FILE.test(importer) || belowTypeScript.has(importer))) {
+    belowTypeScript.add(path);
+  }
   if (isOwn) getOrAdd(ownFiles, path, () => checksumOf(path));
   // Node.js remembers a failed load, so an unaided copy also copies a package's TypeScript.
   const isCopied = copy !== '' && (isOwn || TYPESCRIPT_FILE.test(path));
@@ -166,8 +176,7 @@ function resolveWithHelp(
   };
   const resultFor = (path: string) => ({ url: pathToFileURL(path).href, shortCircuit: true });
   // For TypeScript, an entry of `paths` hides a package with the same name.
-  const isCompiled = TYPESCRIPT_FILE.test(importer) && !linkedByNode.has(importer);
-  const own = isCompiled && !specifier.startsWith('.') ? find() : undefined;
+  const own = isCompiled(importer) && !specifier.startsWith('.') ? find() : undefined;
   if (own !== undefined && isOwnImport(own, importer, specifier)) return resultFor(own);
   try {
     return next(specifier);
@@ -188,28 +197,30 @@ const load: LoadHookSync = (url, context, next) => {
   if (isPlainLibrary(path) || !COMPILABLE.test(path)) return next(url, context);
   const source = sourceAt(path);
   const isTypeScript = TYPESCRIPT_FILE.test(path);
-  const isModule = isTypeScript && MODULE_SYNTAX.test(source);
+  const isModule = MODULE_SYNTAX.test(source);
+  // Node.js would notice this only when the file runs.
+  const isMislabelled = isModule && context.format?.startsWith('commonjs');
   if (isUnaided) {
     linking.get(copy)?.push(path);
-    // Node.js would notice this only when the file runs.
-    if (isModule && context.format?.startsWith('commonjs')) throw new SyntaxError('not CommonJS');
+    if (isMislabelled) throw new SyntaxError('not CommonJS');
   } else {
-    const file = compiledIfNeeded(path, source, isModule);
-    if (file !== undefined) return { format: file.format, source: file.code, shortCircuit: true };
+    const isHelped = isModule && (isTypeScript || belowTypeScript.has(path));
+    const isNeeded = isCompiled(path) || (isHelped && isMislabelled);
+    const mayNeedGlobals =
+      MAY_NEED_ENV.test(source) || (isHelped && MAY_NEED_COMMONJS.test(source));
+    const file = isNeeded ? compiled(path, source) : mayNeedGlobals && withGlobals(path, source);
+    if (file) return { format: file.format, source: file.code, shortCircuit: true };
   }
   // Without a format, Node.js warns of each file in a package that has no `type`.
-  if (isModule) return next(url, { ...context, format: context.format ?? 'module-typescript' });
-  const isQuiet = isUnaided && MODULE_SYNTAX.test(source);
-  return next(url, isQuiet ? { ...context, format: context.format ?? 'module' } : context);
+  if (!isModule || context.format || !(isTypeScript || isUnaided)) return next(url, context);
+  return next(url, { ...context, format: isTypeScript ? 'module-typescript' : 'module' });
 };
 
-function compiledIfNeeded(path: string, source: string, isModule: boolean) {
-  const isPlain = TYPESCRIPT_FILE.test(path) ? linkedByNode.has(path) : !path.endsWith('.jsx');
-  if (!isPlain) return compiled(path, source);
-  const mayNeedGlobals = MAY_NEED_ENV.test(source) || (isModule && MAY_NEED_COMMONJS.test(source));
+/** Returns the compiled file, if it uses a global that Node.js does not give to an ES module. */
+function withGlobals(path: string, source: string): CompiledFile | undefined {
   try {
-    const file = mayNeedGlobals ? compiled(path, source) : undefined;
-    return file?.needsGlobals ? file : undefined;
+    const file = compiled(path, source);
+    return file.needsGlobals ? file : undefined;
   } catch {
     // Node.js may know syntax that the compiler does not.
     return undefined;

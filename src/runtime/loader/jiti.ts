@@ -1,7 +1,8 @@
-/** Resolves imports as TypeScript does, with jiti. jiti runs no module: see `hooks.ts`. */
+/** Sets up jiti, which resolves and compiles TypeScript. It runs no module: see `hooks.ts`. */
 import { createRequire, isBuiltin } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import type { createJiti, Jiti } from 'jiti';
+import type { SyntaxPath } from './syntax.js';
 
 /** Returns the resolver and compiler for the project that contains this file. */
 export function jitiFor(path: string): Jiti {
@@ -23,4 +24,21 @@ export function jitiFor(path: string): Jiti {
 export function importedPath(jiti: Jiti, specifier: string): string | undefined {
   const url = isBuiltin(specifier) ? undefined : jiti.esmResolve(specifier, { try: true });
   return url?.startsWith('file:') ? fileURLToPath(url) : undefined;
+}
+
+/**
+ * Put this before compiled code that has decorators. Without the package `reflect-metadata`, jiti
+ * uses a decorator for the metadata that erases the decorated method.
+ */
+export const DECORATOR_HEAD =
+  "'use strict';const Reflect = Object.create(globalThis.Reflect, " +
+  '{ metadata: { get: () => globalThis.Reflect.metadata ?? (() => () => {}) } });';
+
+export function hasDecorators(program: SyntaxPath): boolean {
+  let isFound = false;
+  const enter = ({ node }: SyntaxPath): void => {
+    isFound ||= node.type === 'Decorator';
+  };
+  program.traverse({ enter });
+  return isFound;
 }

@@ -1,5 +1,5 @@
 /** Node.js loads a user's module. Conclave only helps with what Node.js would refuse. */
-import { writeFileSync } from 'node:fs';
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { type Test, test } from 'tap';
@@ -98,6 +98,26 @@ const WORKING: Record<string, Files> = {
     'a.mts': "import b from './b.cts'; export const n = b;",
     'b.cts': 'enum N { One = 1 } module.exports = N.One;',
   },
+  'a type in the signature of a decorated method': {
+    'a.ts': `import { N, one } from './b'; const mark = () => {};
+      class A { @mark of(n: N) { return n; } } export const n = new A().of(one);`,
+    'b.ts': 'export interface N {} export const one = 1;',
+  },
+  'a live binding of a file that mentions exports': {
+    'a.ts': "import { v, set } from './b'; set(); export const n = v;",
+    'b.ts':
+      'export let v = 0; export const set = () => { const exports = { v: 1 };\nexports.v; v = 1; };',
+  },
+  'JavaScript that is written for a bundler': {
+    'a.ts': "export { n } from './b';",
+    'b.js': "import './c.js'; export const n = Number(__dirname !== '');",
+    'c.js': 'export {};',
+  },
+  'JSON with an assertion or an attribute': {
+    'a.ts': `import all from './b.json' assert { type: 'json' };
+      import { one } from './b.json' with { type: 'json' }; export const n = one * all.one;`,
+    'b.json': '{ "one": 1 }',
+  },
   'a decorator': {
     'a.ts':
       'const mark = (it: any) => { it.n = 1; }; @mark class A {} export const { n } = A as any;',
@@ -176,7 +196,7 @@ test('a module that Node.js can run behaves as under Node.js', async (t) => {
       import { registered } from './registry.ts';
       const typed = (n: number) => n;
       const hasRequire = typeof require === 'function' && require.length;
-      const { url, env } = import.meta;
+      const url = import.meta.url;
       export const seen = [compiled, registered, String(typed), hasRequire, import.meta.env?.A];
       export { url };`,
     'register.ts':
@@ -187,6 +207,8 @@ test('a module that Node.js can run behaves as under Node.js', async (t) => {
   const module = await loadModule(url);
   t.same(module.named('seen'), (await import(project(t, files, 'module')())).seen);
   t.equal(module.named('url'), url);
+  const copy = freshCopiesOf(fileURLToPath(url))().named('seen') as unknown[];
+  t.same(copy[1], [1], 'a copy runs an unused import too');
 });
 
 test("a default import of compiled CommonJS follows TypeScript's rule", async (t) => {
@@ -221,4 +243,17 @@ test('an edited module runs again with its edited imports, and is checked again'
   t.same((await loadCurrentModule(urlOf())).named('all'), [2, 2, 2]);
   writeFileSync(new URL(urlOf('b.ts')), 'export const renamed = 1;');
   await t.rejects(loadCurrentModule(urlOf()), /export named 'b'/);
+});
+
+test('a module loads again after a link has moved, or a missing file has appeared', async (t) => {
+  const files = { 'one/a.ts': 'export const n = 1;', 'two/a.ts': "export { n } from './b.ts';" };
+  const urlOf = project(t, files, 'module');
+  const link = fileURLToPath(urlOf('current'));
+  symlinkSync(fileURLToPath(urlOf('one')), link, 'junction');
+  t.equal((await loadCurrentModule(urlOf('current/a.ts'))).named('n'), 1);
+  rmSync(link);
+  symlinkSync(fileURLToPath(urlOf('two')), link, 'junction');
+  await t.rejects(loadCurrentModule(urlOf('current/a.ts')), /Cannot find module/);
+  writeFileSync(new URL(urlOf('two/b.ts')), 'export const n = 2;');
+  t.equal((await loadCurrentModule(urlOf('current/a.ts'))).named('n'), 2);
 });
