@@ -16,6 +16,8 @@ import { moveMachine } from './shards/move.js';
 import { moverMachine } from './shards/mover.js';
 import { shardMachine } from './shards/shard.js';
 import { ignoredByStore, storeMachine } from './store/lifecycle.js';
+import { ignoredByServer } from './system/ignored.js';
+import { serverMachine } from './system/server.js';
 import {
   groupMachine,
   ignoredByGroup,
@@ -43,5 +45,6 @@ export const CHARTS: readonly Chart[] = [
   { name: 'group', machine: groupMachine, ignored: ignoredByGroup },
   { name: 'replica', machine: replicaMachine, ignored: ignoredByReplica },
   { name: 'store', machine: storeMachine, ignored: ignoredByStore },
+  { name: 'system-server', machine: serverMachine, ignored: ignoredByServer },
   { name: 'instance', machine: instanceMachine, ignored: ignoredByInstance },
 ];

@@ -11,7 +11,17 @@ const EVENTLESS: Readonly<Record<string, RegExp>> = {
   raft: /./,
 };
 
-const DESCRIBED = ['rsm-client', 'job', 'task', 'mr-worker', 'shard', 'mover', 'move', 'instance'];
+const DESCRIBED = [
+  'rsm-client',
+  'job',
+  'task',
+  'mr-worker',
+  'shard',
+  'mover',
+  'move',
+  'instance',
+  'system-server',
+];
 
 function arrowsOf(node: AnyStateNode): AnyTransitionDefinition[] {
   const own = [...(node.always ?? []), ...[...node.transitions.values()].flat()];

@@ -14,6 +14,7 @@ const TITLES: Readonly<Record<string, string>> = {
   group: 'Group lifecycle',
   replica: 'Replica lifecycle',
   store: 'Server lifecycle',
+  'system-server': 'System failover',
   instance: 'Durable instance',
 };
 

@@ -1,4 +1,5 @@
 /** The `RunningSystem` of one server of a cluster: its start, its methods and its shutdown. */
+import type { ServerReport } from '../../../../machines/system/server.js';
 import {
   type Abortable,
   abortable,
@@ -20,7 +21,7 @@ import type { CloseOptions, RunningSystem } from '../options.js';
 import type { Command } from './calls/messages.js';
 import { RemoteApplication } from './calls/remote-application.js';
 import { remoteReferences } from './calls/remote-references.js';
-import { ClusterServer, type ServerEvent } from './server.js';
+import { ClusterServer } from './server.js';
 import { StorePorts } from './store-ports.js';
 import { checkRows, writeBackup } from './stored-rows.js';
 import type { TableRows, TableState } from './table/protocol.js';
@@ -140,7 +141,7 @@ export class ClusterSystem {
     return server;
   }
 
-  #report(event: ServerEvent): void {
+  #report(event: ServerReport): void {
     const { warn, lifecycle } = this.#store.replicas;
     const { version } = this.#parts;
     if (event.type === 'activated') {

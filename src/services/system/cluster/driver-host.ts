@@ -5,6 +5,7 @@
 
 import type { AnyEventObject } from 'xstate';
 import { ByteWriter } from '../../../../actors/codec/bytes.js';
+import { assert } from '../../../../machines/assert.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
 import type { SystemActor } from '../define.js';
@@ -70,6 +71,7 @@ function tablePort(link: DriverLink): TablePort {
     write: (record, token) => {
       const parts = record as readonly Uint8Array[];
       const [first = new Uint8Array(), rest] = parts;
+      assert(parts.length <= 2 && token >= lastToken, 'a driver writes whole rows, in order');
       writer.u32(first.length + (rest?.length ?? 0));
       // A commit is atomic, so a record need not say where it is in its write.
       writer.u8(withoutPlace(first[0] as number)).raw(first.subarray(1));

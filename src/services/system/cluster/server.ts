@@ -1,15 +1,22 @@
 /**
- * One server of a replicated system. Threads and the simulator run this same code, each with its
- * own ports.
- *
- *     idle ──its threads have loaded──▶ standby ──claim──▶ starting ──drivers boot──▶ active
- *       ▲                                                                               │
- *       └──────────────── its drivers have stopped ◀── leaving ◀────────────────────────┘
- *
- * A server leaves by a planned handover, or at once if it loses its lease or its epoch. Each epoch
- * gets new threads, so to the module a failover is a crash of all its actors.
+ * One server of a replicated system. It runs the statechart of `machines/system/server.ts`, and
+ * exchanges statuses with the other servers. Threads and the simulator run this same code, each
+ * with its own ports.
  */
 import { ByteReader, ByteWriter } from '../../../../actors/codec/bytes.js';
+import { assert } from '../../../../machines/assert.js';
+import { createStepper } from '../../../../machines/step.js';
+import {
+  roleOf,
+  type ServerEffect,
+  type ServerEvent,
+  type ServerReport,
+  type ServerRole,
+  type ServerSnapshot,
+  type ServerTask,
+  serverMachine,
+  type Vacancy,
+} from '../../../../machines/system/server.js';
 import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
 import type { CloseOptions } from '../options.js';
 import { ActiveLink, type ActiveServer, type LinkListener } from './calls/active-link.js';
@@ -55,10 +62,9 @@ export interface DriverEpoch {
   readonly rows: TableRows;
 }
 
-/** `unfit` means that the stored states do not fit this server's version, so it gives up. */
-export type ServerEvent =
-  | { readonly type: 'standby' | 'activated' | 'handedOver' | TenureEnd }
-  | { readonly type: 'failed' | 'unfit'; readonly error: Error };
+interface Epoch extends Omit<DriverEpoch, 'rows'> {
+  readonly drivers: Drivers;
+}
 
 export interface ServerPorts {
   readonly loop: EventLoop;
@@ -76,7 +82,7 @@ export interface ServerPorts {
   requestLeadership(): void;
   /** Passes an error if the module does not load, or is no longer that of this version. */
   loadDrivers(done: (drivers: Drivers | Error) => void): void;
-  report(event: ServerEvent): void;
+  report(event: ServerReport): void;
 }
 
 export interface ServerIdentity {
@@ -88,11 +94,13 @@ export interface ServerIdentity {
 
 export class ClusterServer {
   readonly link: ActiveLink;
-  role: ServerStatus['role'] = 'idle';
   readonly #ports: ServerPorts;
   readonly #name: string;
-  /** Null once the server is closing or unfit. */
-  #version: string | null;
+  readonly #version: string;
+  readonly #stepper = createStepper(serverMachine);
+  #state: ServerSnapshot;
+  /** The event that the chart is handling, and those that its effects have caused. */
+  readonly #events: ServerEvent[] = [];
   #table: TableProgress;
   /** When this server last learned of a commit, and when it found the table vacant. */
   #commitSeenMs: number;
@@ -101,16 +109,52 @@ export class ClusterServer {
   /** The last status that was sent, without the table's sequence. */
   #announced = '';
   readonly #ticker: Timer;
-  #retryAtMs: number | undefined;
-  #cancelClaim: Cancel | undefined;
+  #cancelWait: Cancel | undefined;
+  /** Defined from the end of `loading` until the drivers are stopped. */
   #drivers: Drivers | undefined;
-  #epoch: Omit<DriverEpoch, 'rows'> | undefined;
-  #onLeft: (() => void) | undefined;
+  /** Defined in the state `holding`. */
+  #epoch: Epoch | undefined;
+  /** Defined in the state `stopping`. */
+  #endedTenure: Tenure | undefined;
+  /** The arguments of `leave`. */
+  #closing: { readonly options: CloseOptions; readonly done: () => void } | undefined;
+
+  readonly #tasks: Readonly<Record<ServerTask, () => void>> = {
+    loadDrivers: () => this.#load(),
+    startBackoff: () => this.#wait(RETRY_MS, { type: 'backoffEnded' }),
+    cancelWait: () => this.#cancelWait?.(),
+    bootDrivers: () => this.#boot(),
+    serveCalls: () => this.link.follow(activeIn(this.#held.tenure.progress), this.#held.relay),
+    finishPromises: () => {
+      const done = this.#sendInEpoch({ type: 'promisesFinished' });
+      this.#held.drivers.finishPromises(this.#closing?.options ?? {}, done);
+    },
+    pauseCalls: () => {
+      this.#held.relay.pause(this.#isReachable, this.#sendInEpoch({ type: 'callsPaused' }));
+    },
+    drainDrivers: () => this.#held.drivers.drain(this.#sendInEpoch({ type: 'driversDrained' })),
+    flushReplies: () => {
+      this.#held.relay.flush(this.#isReachable, this.#sendInEpoch({ type: 'repliesFlushed' }));
+    },
+    endEpoch: () => this.#endEpoch(),
+    stopDrivers: () => this.#stopDrivers(),
+    releaseTable: () => this.#release(),
+    finishClose: () => {
+      // The process may end after `done`, so the other servers must learn of the release first.
+      this.#announce('ifChanged');
+      this.#closing?.done();
+    },
+  };
+
+  readonly #isReachable = (server: string): boolean => {
+    return server === this.#name || this.#ports.isConnected(server);
+  };
 
   constructor(identity: ServerIdentity, ports: ServerPorts, listener: LinkListener) {
     const { name, version, registered } = identity;
     const { loop, transmit } = ports;
     const slot = registered.slots.indexOf(name);
+    assert(slot > 0, 'a server has registered before it starts');
     this.#ports = ports;
     this.#name = name;
     this.#version = version;
@@ -118,7 +162,13 @@ export class ClusterServer {
     this.#commitSeenMs = loop.elapsedMs();
     this.link = new ActiveLink({ loop, server: name, slot, listener, transmit });
     this.#ticker = loop.every(TICK_MS, () => this.#tick());
-    this.#load();
+    const [state, effects] = this.#stepper.initial(undefined);
+    this.#state = state;
+    for (const effect of effects) this.#perform(effect);
+  }
+
+  get role(): ServerRole {
+    return roleOf(this.#state);
   }
 
   /** Whether another server is handing over, and needs the majority until it has. */
@@ -148,22 +198,20 @@ export class ClusterServer {
       : vacancyOf(view, this.#name, nowMs - this.#commitSeenMs);
     this.#vacantSinceMs = vacancy && (this.#vacantSinceMs ?? nowMs);
     const vacantMs = nowMs - (this.#vacantSinceMs ?? nowMs);
-    if (vacancy && !this.#cancelClaim && isTurnOf(view, this.#name, vacantMs)) this.#claim(vacancy);
-    else if (this.role === 'active') {
+    if (vacancy && this.#state.matches({ role: { standby: 'watching' } })) {
+      if (isTurnOf(view, this.#name, vacantMs)) this.#send({ type: 'tableVacant', vacancy });
+    } else if (this.role === 'active') {
       const version = this.#drivers?.isOutdated ? null : this.#version;
-      if (shouldHandOver(view, this.#name, version)) this.#handOver({});
+      if (shouldHandOver(view, this.#name, version)) this.#send({ type: 'handoverNeeded' });
     }
     this.#announce('ifChanged');
   }
 
   /** Hands over if this server is active. It then only passes calls on, until `close`. */
   leave(options: CloseOptions, done: () => void): void {
-    this.#version = null;
-    this.#onLeft = done;
-    if (this.role === 'active') this.#handOver(options);
-    else if (this.role === 'standby' || this.role === 'starting') this.#stop();
-    else if (this.#retryAtMs !== undefined) this.#load();
-    this.#announce('ifChanged');
+    assert(this.#closing === undefined, 'a server leaves only once');
+    this.#closing = { options, done };
+    this.#send({ type: 'closeRequested' });
   }
 
   close(reason: Error): void {
@@ -172,8 +220,7 @@ export class ClusterServer {
   }
 
   #tick(): void {
-    const { loop, leader, requestLeadership } = this.#ports;
-    if (this.#retryAtMs !== undefined && loop.elapsedMs() >= this.#retryAtMs) this.#load();
+    const { leader, requestLeadership } = this.#ports;
     this.reconsider();
     this.#announce('always');
     this.link.tick();
@@ -190,7 +237,8 @@ export class ClusterServer {
     const isNews = this.#ports.loop.elapsedMs() - this.#commitSeenMs < STATUS_AGE_MS_MAX;
     const isUnsure = isNews && holder !== null && this.#ports.isConnected(holder);
     const hasLostHolder = isLost && !isUnsure && leader() === this.#name;
-    return { version: this.#version, role: this.role, table: this.#table, hasLostHolder };
+    const version = this.#state.context.isWithdrawn ? null : this.#version;
+    return { version, role: this.role, table: this.#table, hasLostHolder };
   }
 
   #statusOf(server: string): ServerStatus | undefined {
@@ -231,40 +279,62 @@ export class ClusterServer {
     if (tenure !== undefined && table.epoch > tenure.claimed.epoch) tenure.fail('replaced');
   }
 
-  #load(): void {
-    this.role = 'idle';
-    this.#retryAtMs = undefined;
-    if (this.#version === null) {
-      this.#retryAtMs = Infinity;
-      this.#announce('ifChanged');
-      this.#onLeft?.();
-      return;
+  /** An effect may cause an event at once. That event waits until the step's effects are done. */
+  #send(event: ServerEvent): void {
+    if (this.#events.push(event) > 1) return;
+    for (const next of this.#events) {
+      const isExpected = next.type === 'closeRequested' || this.#state.can(next);
+      assert(isExpected, `a server gets '${next.type}' only in a state that handles it`);
+      const [state, effects] = this.#stepper.step(this.#state, next);
+      this.#state = state;
+      for (const effect of effects) this.#perform(effect);
     }
-    this.#ports.loadDrivers((drivers) => {
-      if (drivers instanceof Error) {
-        this.#ports.report({ type: 'failed', error: drivers });
-        this.#loadLater();
-      } else {
-        this.#drivers = drivers;
-        if (this.#version === null) this.#stop();
-        else this.#become('standby', { type: 'standby' });
+    this.#events.length = 0;
+    this.reconsider();
+  }
+
+  #perform(effect: ServerEffect): void {
+    if (effect.type === 'report') this.#ports.report(effect.report);
+    else if (effect.type === 'claimTable') this.#claim(effect.vacancy);
+    else this.#tasks[effect.type]();
+  }
+
+  /** Returns a callback that sends the event, unless the current epoch has ended by then. */
+  #sendInEpoch(event: ServerEvent): () => void {
+    const epoch = this.#epoch;
+    return () => {
+      if (this.#epoch === epoch) this.#send(event);
+    };
+  }
+
+  /** Sends the event after the timeout, unless the server leaves its current state first. */
+  #wait(timeoutMs: number, event: ServerEvent, cancelRequest?: Cancel): void {
+    const { loop } = this.#ports;
+    const timer = loop.after(timeoutMs, () => this.#send(event));
+    this.#cancelWait = () => {
+      loop.cancel(timer);
+      cancelRequest?.();
+    };
+  }
+
+  /** The parts of the epoch, for the effects of the state `holding`. */
+  get #held(): Epoch {
+    assert(this.#epoch !== undefined, 'the server holds an epoch');
+    return this.#epoch;
+  }
+
+  #load(): void {
+    assert(this.#drivers === undefined, 'the earlier drivers have stopped before new ones load');
+    this.#ports.loadDrivers((result) => {
+      if (result instanceof Error) this.#send({ type: 'loadFailed', error: result });
+      else {
+        this.#drivers = result;
+        this.#send({ type: 'driversLoaded' });
       }
     });
   }
 
-  #loadLater(): void {
-    this.role = 'idle';
-    this.#retryAtMs = this.#ports.loop.elapsedMs() + RETRY_MS;
-    if (this.#version === null) this.#load();
-  }
-
-  #become(role: ServerStatus['role'], event?: ServerEvent): void {
-    this.role = role;
-    if (event !== undefined) this.#ports.report(event);
-    this.reconsider();
-  }
-
-  #claim(vacancy: 'free' | 'stalled'): void {
+  #claim(vacancy: Vacancy): void {
     const { loop, table } = this.#ports;
     const { epoch, version, sequence } = this.#table;
     // An isolated server sees no commits. Its claim must fail if it arrives after the partition.
@@ -273,96 +343,72 @@ export class ClusterServer {
     const claimSentMs = loop.elapsedMs();
     const command = { type: 'claim', server: this.#name, claim, expected } as const;
     const cancel = table.control(command, (claimed) => {
-      this.#cancelClaim?.();
       this.#learn(claimed);
-      if (claimed.claim === claim && this.#table.epoch === claimed.epoch) {
-        this.#start(claimed, claimSentMs);
-      } else this.reconsider();
+      const isWon = claimed.claim === claim && this.#table.epoch === claimed.epoch;
+      if (isWon) this.#beginEpoch(claimed, claimSentMs);
+      this.#send({ type: isWon ? 'claimWon' : 'claimLost' });
     });
-    const timer = loop.after(LEASE_MS, () => this.#cancelClaim?.());
-    this.#cancelClaim = () => {
-      this.#cancelClaim = undefined;
-      loop.cancel(timer);
-      cancel();
-    };
+    this.#wait(LEASE_MS, { type: 'claimLost' }, cancel);
   }
 
-  #start(claimed: TableState, claimSentMs: number): void {
+  #beginEpoch(claimed: TableState, claimSentMs: number): void {
     const { loop, table, transmit, sharedNumbers } = this.#ports;
-    const drivers = this.#drivers as Drivers;
-    const onEnd = (type: TenureEnd): void => this.#stop({ type });
+    const drivers = this.#drivers;
+    assert(drivers !== undefined && this.#epoch === undefined, 'only a standby begins an epoch');
+    const onEnd = (reason: TenureEnd): void => {
+      this.#send({ type: reason === 'expired' ? 'leaseExpired' : 'epochReplaced' });
+    };
     const tenure = new Tenure({ loop, table, claimed, claimSentMs, sharedNumbers, onEnd });
     const afterCommit = (done: () => void): void => tenure.afterCommit(done);
-    const epoch = { tenure, relay: new Relay({ loop, target: drivers, afterCommit, transmit }) };
-    this.#epoch = epoch;
+    const relay = new Relay({ loop, target: drivers, afterCommit, transmit });
+    this.#epoch = { tenure, relay, drivers };
+  }
+
+  #boot(): void {
+    const epoch = this.#held;
+    const { tenure, relay, drivers } = epoch;
     tenure.readRows(null, (rows) => {
-      drivers.start({ ...epoch, rows }, (error) => {
+      drivers.start({ tenure, relay, rows }, (error) => {
         if (this.#epoch !== epoch) return;
-        if (error === undefined) {
-          this.link.follow(activeIn(tenure.progress), epoch.relay);
-          this.#become('active', { type: 'activated' });
-          return;
-        }
-        // Each further attempt at this deploy would interrupt the version that works.
-        const isUnfit = tenure.progress.version !== this.#version;
-        if (isUnfit) this.#version = null;
-        this.#stop({ type: isUnfit ? 'unfit' : 'failed', error });
+        const isDeploy = tenure.progress.version !== this.#version;
+        if (error === undefined) this.#send({ type: 'driversBooted' });
+        else this.#send({ type: isDeploy ? 'deployFailed' : 'bootFailed', error });
       });
     });
-    this.#become('starting');
   }
 
-  #handOver(options: CloseOptions): void {
-    const epoch = this.#epoch as DriverEpoch;
-    const drivers = this.#drivers as Drivers;
-    const isHere = (it: string): boolean => it === this.#name || this.#ports.isConnected(it);
-    const steps: ((next: () => void) => void)[] = [
-      (next) => drivers.finishPromises(options, next),
-      (next) => epoch.relay.pause(isHere, next),
-      (next) => drivers.drain(next),
-      (next) => epoch.relay.flush(isHere, next),
-      () => this.#stop({ type: 'handedOver' }),
-    ];
-    const next = (): void => {
-      if (this.#epoch === epoch) steps.shift()?.(next);
-    };
-    this.role = 'leaving';
-    next();
-  }
-
-  /** Stops the drivers, releases the table if this server holds it, and loads new drivers. */
-  #stop(event?: ServerEvent): void {
-    const { tenure, relay } = this.#epoch ?? {};
-    const drivers = this.#drivers as Drivers;
+  #endEpoch(): void {
+    const { tenure, relay } = this.#held;
     this.#epoch = undefined;
-    this.#drivers = undefined;
-    this.role = tenure === undefined ? 'idle' : 'leaving';
-    this.#cancelClaim?.();
-    tenure?.end();
-    relay?.close();
+    this.#endedTenure = tenure;
+    tenure.end();
+    relay.close();
     this.link.disconnectLocally();
-    if (event !== undefined) this.#ports.report(event);
-    const load = (): void => (event?.type === 'failed' ? this.#loadLater() : this.#load());
-    drivers.stop(() => (tenure === undefined ? load() : this.#release(tenure, load)));
   }
 
-  #release(tenure: Tenure, done: () => void): void {
-    const { loop, table } = this.#ports;
-    const { claimed, isQuiet } = tenure;
-    const end = (state?: TableState): void => {
-      loop.cancel(timer);
-      cancel();
-      if (state !== undefined) this.#learn(state);
-      this.#announce('ifChanged');
-      done();
-    };
-    const cancel = table.control({ type: 'release', epoch: claimed.epoch, isQuiet }, end);
-    const timer = loop.after(RELEASE_MS, () => end());
+  #stopDrivers(): void {
+    const drivers = this.#drivers;
+    assert(drivers !== undefined, 'only loaded drivers are stopped');
+    this.#drivers = undefined;
+    drivers.stop(() => this.#send({ type: 'driversStopped' }));
+  }
+
+  #release(): void {
+    assert(this.#endedTenure !== undefined, 'an epoch has ended before its release');
+    const { claimed, isQuiet } = this.#endedTenure;
+    const command = { type: 'release', epoch: claimed.epoch, isQuiet } as const;
+    const cancel = this.#ports.table.control(command, (state) => {
+      this.#learn(state);
+      this.#send({ type: 'tableReleased' });
+    });
+    this.#endedTenure = undefined;
+    this.#wait(RELEASE_MS, { type: 'tableReleased' }, cancel);
   }
 }
 
 function activeIn({ holder, epoch, version }: TableProgress): ActiveServer {
-  return { server: holder as string, epoch, version: version as string };
+  assert(holder !== null && version !== null, 'an active server has recorded its version');
+  return { server: holder, epoch, version };
 }
 
 function progressOf({ epoch, sequence, holder, version }: TableProgress): TableProgress {

@@ -2,6 +2,7 @@
  * Decides which server claims the table, and when. A wrong decision costs only time, because the
  * epoch of a claim fences the earlier server.
  */
+import type { ServerRole, Vacancy } from '../../../../machines/system/server.js';
 import type { TableProgress } from './table/protocol.js';
 import { LEASE_MS } from './tenure.js';
 
@@ -15,7 +16,7 @@ export interface ServerStatus {
   /** The version of its module, or null if the server must not become active. */
   readonly version: string | null;
   /** A `standby` has loaded the module on its threads. A `leaving` server is handing over. */
-  readonly role: 'idle' | 'standby' | 'starting' | 'active' | 'leaving';
+  readonly role: ServerRole;
   readonly table: TableProgress;
   /** The server has the table's Raft leader, and has lost contact with the holder. */
   readonly hasLostHolder: boolean;
@@ -62,7 +63,7 @@ export function vacancyOf(
   { statuses, table }: ClusterView,
   server: string,
   msSinceCommit: number,
-): 'free' | 'stalled' | undefined {
+): Vacancy | undefined {
   const isLost = [...statuses.values()].some((it) => {
     return it.hasLostHolder && it.table.epoch === table.epoch;
   });

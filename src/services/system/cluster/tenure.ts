@@ -7,6 +7,7 @@
  */
 import { ByteWriter } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { limit } from '../../../../machines/limits.js';
 import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
 import type { Cancel, TableClient } from './table/client.js';
@@ -75,6 +76,7 @@ export class Tenure {
   constructor(parts: TenureParts) {
     const { loop, claimed, claimSentMs } = parts;
     const { epoch, sequence, holder, version, isQuiet } = claimed;
+    assert(holder !== null, 'a tenure begins with a claim that the table has accepted');
     this.#parts = parts;
     this.cells = parts.sharedNumbers(TENURE_CELLS.length);
     this.claimed = claimed;
@@ -177,6 +179,7 @@ export class Tenure {
 
   #commit(rest: Uint8Array, note: Note | undefined, done: () => void): void {
     const { loop, table } = this.#parts;
+    assert(this.#isBusy && !this.#hasEnded, 'only the current write of a live tenure commits');
     const { epoch, holder } = this.progress;
     const sequence = this.progress.sequence + 1;
     const bytes = rest.subarray(0, COMMIT_BYTES_MAX());

@@ -1,6 +1,7 @@
 /** The drivers of one epoch on worker threads, in an actor system of their own. */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, Envelope } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { hasChanged, type ModuleHash } from '../../../runtime/loader/module-hash.js';
@@ -85,6 +86,7 @@ export class ThreadDrivers implements Drivers {
   start({ tenure, relay, rows }: DriverEpoch, done: (error?: Error) => void): void {
     const { definition, version, options } = this.#parts;
     const { system, counters, placements } = this.opened;
+    assert(this.#epoch === undefined, 'the drivers serve only one epoch');
     const probation = new Probation(tenure, PROCESS_LOOP);
     const isChecked = tenure.claimed.version === version;
     this.#epoch = { tenure, relay, probation };
