@@ -127,8 +127,14 @@ export interface RsmHost {
   /**
    * Starts writing a snapshot of the state after entry `index`, and reports completion with
    * `complete('service', …)`. Returns false, without calling `take`, if a snapshot is in progress.
+   * A host may also call `take`, return false, and check that state first. It then calls `onStart`
+   * if it starts the write.
    */
-  snapshot(index: number, take: () => Uint8Array | Iterable<Uint8Array>): boolean;
+  snapshot(
+    index: number,
+    take: () => Uint8Array | Iterable<Uint8Array>,
+    onStart: () => void,
+  ): boolean;
   /** Triggers snapshots before the log reaches `maxRaftState`, to keep restarts short. */
   readonly replay?: ReplayBudget;
   /**
@@ -382,7 +388,9 @@ export class Rsm implements RaftService {
   takeSnapshot(): void {
     if (!this.isCurrent || this.#rule.isIdle) return;
     const take = () => this.replicated.snapshot();
-    if (this.#host.snapshot(this.replicated.lastApplied, take)) this.#rule.taken();
+    const { position } = this.#rule;
+    const onStart = (): void => this.#rule.taken(position);
+    if (this.#host.snapshot(this.replicated.lastApplied, take, onStart)) onStart();
   }
 
   /** @internal */

@@ -27,8 +27,10 @@ export interface ReplayBudget {
 export class SnapshotRule {
   readonly #logBytesMax: number;
   readonly #replay: ReplayBudget | undefined;
-  /** Bytes of entries applied since the last snapshot. */
-  #appliedBytes = 0;
+  /** Bytes of all entries applied so far. */
+  #position = 0;
+  /** The position that the last snapshot covers. */
+  #takenPosition = 0;
   /** Scales the threshold of the next snapshot. It is sampled once per snapshot. */
   #jitterFactor: number | undefined;
 
@@ -46,13 +48,23 @@ export class SnapshotRule {
     return this.#appliedBytes === 0;
   }
 
-  applied(bytes: number): void {
-    this.#appliedBytes += bytes;
+  /** Identifies the current state for a later call of `taken`. */
+  get position(): number {
+    return this.#position;
   }
 
-  /** Records that a snapshot of the current state exists or is being written. */
-  taken(): void {
-    this.#appliedBytes = 0;
+  /** Bytes of entries applied since the last snapshot. */
+  get #appliedBytes(): number {
+    return this.#position - this.#takenPosition;
+  }
+
+  applied(bytes: number): void {
+    this.#position += bytes;
+  }
+
+  /** Records that a snapshot of the state at `position` exists or is being written. */
+  taken(position = this.#position): void {
+    this.#takenPosition = Math.max(this.#takenPosition, position);
     this.#jitterFactor = undefined;
   }
 

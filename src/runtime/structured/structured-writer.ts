@@ -29,8 +29,8 @@ export interface StructuredOptions {
   readonly flattens?: 'json' | 'all';
   /** Set below cluster version 8. A Temporal value is then refused, or is text with `all`. */
   readonly lacksTemporal?: boolean;
-  /** Receives the class, or `function`, of each part that decoding would not restore as it is. */
-  readonly onLoss?: ((type: string) => void) | undefined;
+  /** Called for each part that decoding would not restore as it is, such as a class instance. */
+  readonly onLoss?: (() => void) | undefined;
   /** Keeps the null prototype of an object, and refuses an instance whose class would be lost. */
   readonly refusesClasses?: boolean;
   /** A `Buffer` is decoded as a `Buffer`. By default, it becomes a `Uint8Array`. */
@@ -129,7 +129,7 @@ class StructuredWriter {
         const isDropped = typeof value === 'function' && !this.#isStrict;
         if (!isDropped && !this.#isInError)
           throw new NotCloneable(`a ${typeof value}`, this.#place);
-        this.#options.onLoss?.(typeof value);
+        this.#options.onLoss?.();
         bytes.u8(KIND.undefined);
       }
     }
@@ -174,7 +174,7 @@ class StructuredWriter {
     if (prototype !== Object.prototype && prototype !== Array.prototype) {
       const { flattens, onLoss } = this.#options;
       this.#isInError ||= flattens !== 'all' && isError(value);
-      if (onLoss && losesClass(value)) onLoss(String(prototype?.constructor?.name));
+      if (onLoss && losesClass(value)) onLoss();
     }
     if (prototype === Object.prototype) this.#fields(value as Plain);
     else if (prototype === null) {

@@ -94,7 +94,7 @@ function isPlain(root: unknown, options: StructuredOptions): boolean {
       if (!hasPlainItems(value as readonly unknown[], isPlainPart)) return false;
     } else if (prototype !== Uint8Array.prototype) {
       if (keepsBuffers || !isBuffer(value)) return false;
-      options.onLoss?.('Buffer');
+      options.onLoss?.();
     }
   }
   return true;

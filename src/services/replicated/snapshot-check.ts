@@ -24,14 +24,10 @@ interface EncodedState {
 /** How often each type or class occurs in a state, by its name. */
 type Kinds = ReadonlyMap<string, number>;
 
-/** The classes and other types in a state that its snapshot lacks, and `restore` must rebuild. */
-export type Losses = ReadonlySet<string>;
-
 /** A running replica's state, or the reason why its `snapshot()` is unusable. */
 export type Sample =
   | { readonly problem: string }
   | (EncodedState & {
-      readonly losses: Losses;
       /** The state equals the one before the first operation, so it proves little. */
       readonly isInitial: boolean;
       /** The replica has applied an operation since it started. */
@@ -62,10 +58,9 @@ export function sampleOf(
   try {
     const state = machine.snapshot();
     if (state === undefined) return { problem: 'snapshot() returned undefined' };
-    const losses = new Set<string>();
-    const bytes = encodeState(state, cluster, (type) => losses.add(type));
+    const bytes = encodeState(state, cluster);
     const isInitial = initial !== undefined && Buffer.compare(bytes, initial) === 0;
-    return { bytes, kinds: kindsIn(state), losses, isInitial, hasApplied };
+    return { bytes, kinds: kindsIn(state), isInitial, hasApplied };
   } catch (error) {
     if (error instanceof NotCloneable)
       return { problem: `in the result of snapshot(), ${error.message}` };

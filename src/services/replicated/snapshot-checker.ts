@@ -13,7 +13,7 @@ import type { Replicas } from '../../store/replicas/replicas.js';
 import { SELF_CHECK, SNAPSHOT_GATE } from '../../store/replicas/thread/replica-node.js';
 import type { CopyThread } from './copy-thread.js';
 import { isInitial, MAY_BE_STUB, mayBeStub, type Sample } from './snapshot-check.js';
-import type { Verdict } from './snapshot-gate.js';
+import type { CheckRequest, Verdict } from './snapshot-gate.js';
 
 export const SNAPSHOT_ADVICE =
   'Make snapshot() return the whole state as data, and make restore() rebuild the state from it, ' +
@@ -78,7 +78,7 @@ export class SnapshotChecker {
     try {
       const port = this.#replicas.post(node, SNAPSHOT_GATE);
       this.#ports.set(node, port);
-      port.on('message', (sample: Sample) => void this.#answer(port, sample));
+      port.on('message', (request: CheckRequest) => void this.#answer(port, request));
       port.unref();
       if (this.#isTrusted) port.postMessage('passed' satisfies Verdict);
     } catch (error) {
@@ -88,14 +88,11 @@ export class SnapshotChecker {
   }
 
   /** Handles the sample of a replica whose snapshot is due. */
-  async #answer(port: MessagePort, sample: Sample): Promise<void> {
+  async #answer(port: MessagePort, { number, sample }: CheckRequest): Promise<void> {
     const reply = (verdict: Verdict): void => port.postMessage(verdict);
     const startMs = performance.now();
     const problem = await this.#check(sample);
-    if (problem === null) {
-      const passedOnce = 'losses' in sample ? sample.losses : new Set<string>();
-      return reply(isInitial(sample) ? 'passedInitial' : { passedOnce });
-    }
+    if (problem === null) return reply({ passedSample: number });
     this.#warn(problem);
     const backoffMs = Math.max(BACKOFF_MS, BACKOFF_FACTOR * (performance.now() - startMs));
     await sleep(backoffMs, { ref: false });

@@ -3,49 +3,56 @@
  * sends samples to the `SnapshotChecker` of its server, and keeps serving meanwhile.
  *
  * A state with instances of classes depends on `restore()` to rebuild them, and an earlier pass
- * cannot show that it does. Each such state therefore needs a pass of its own.
+ * cannot show that it does. Each such state therefore needs a pass of its own. The state changes
+ * during the check, so the replica then writes the state that it sampled, and not the present one.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { SnapshotGate } from '../../store/replicas/thread/replica-node.js';
-import { isInitial, type Losses, type Sample } from './snapshot-check.js';
+import type { Sample } from './snapshot-check.js';
+
+export interface CheckRequest {
+  /** Counts the samples of one incarnation of a replica. */
+  readonly number: number;
+  readonly sample: Sample;
+}
 
 /**
- * `passed`: the replica may write any snapshot without losses. `passedOnce`: it may write one now,
- * with no other losses than those of the sample that has passed. `passedInitial`: it may write the
- * initial state. `unchecked`: it must send a sample first.
+ * `passed`: the replica may write any snapshot of plain data. `passedSample`: it may write the
+ * sample with this number. `unchecked`: it must send a sample first.
  */
-export type Verdict = 'passed' | { readonly passedOnce: Losses } | 'passedInitial' | 'unchecked';
+export type Verdict = 'passed' | { readonly passedSample: number } | 'unchecked';
 
-const NO_LOSSES: Losses = new Set();
+export interface GatedState {
+  sample(): Sample;
+  /** Returns undefined if the encoding fails, or if the state is not plain data. */
+  encodePlain(): Uint8Array | undefined;
+  /** Sets the bytes of the snapshot that the replica takes in this turn. */
+  prepare(bytes: Uint8Array): void;
+}
 
 export class CheckedGate implements SnapshotGate {
-  readonly #sample: () => Sample;
-  readonly #prepare: (allowed: Losses) => boolean;
+  readonly #state: GatedState;
   /** The replica has received `passed`, and no `unchecked` since. */
   #isTrusted = false;
   #port: MessagePort | undefined;
-  #verdict: Verdict = 'unchecked';
-  /** The replica has sent a sample, and has received no verdict since. */
-  #isWaiting = false;
-  /** The number of refusals since the last verdict. */
+  #sampleCount = 0;
+  /** The sample that waits for its verdict. `write` is absent if `snapshot()` has failed. */
+  #pending: { readonly number: number; write?: () => void } | undefined;
+  /** The number of refusals since the last sample got its verdict. */
   #refusals = 0;
 
-  /** `prepare` encodes the next snapshot. It returns false if that fails, or has other losses. */
-  constructor(sample: () => Sample, prepare: (allowed: Losses) => boolean) {
-    this.#sample = sample;
-    this.#prepare = prepare;
+  constructor(state: GatedState) {
+    this.#state = state;
   }
 
-  allows(): boolean {
-    const once = typeof this.#verdict === 'object' ? this.#verdict.passedOnce : undefined;
-    if (once !== undefined) this.#verdict = 'unchecked';
-    const allowed = once ?? (this.#isTrusted && !this.#isWaiting ? NO_LOSSES : undefined);
-    if (allowed !== undefined && this.#prepare(allowed)) return true;
-    if (this.#port !== undefined && !this.#isWaiting) {
-      const sample = this.#sample();
-      if (this.#verdict === 'passedInitial' && isInitial(sample)) return true;
-      this.#isWaiting = true;
-      this.#port.postMessage(sample);
+  allows(capture: () => () => void): boolean {
+    if (this.#pending === undefined) {
+      const bytes = this.#isTrusted ? this.#state.encodePlain() : undefined;
+      if (bytes !== undefined) {
+        this.#state.prepare(bytes);
+        return true;
+      }
+      if (this.#port !== undefined) this.#sendSample(this.#port, capture);
     }
     this.#refusals++;
     return false;
@@ -53,18 +60,37 @@ export class CheckedGate implements SnapshotGate {
 
   connect(port: MessagePort, takeSnapshot: () => void): void {
     this.#port = port;
-    this.#isWaiting = false;
+    this.#pending = undefined;
     port.on('message', (verdict: Verdict) => {
-      // An idle replica does not send the state that has just failed again.
-      const isRepeat = verdict === 'unchecked' && this.#refusals === 1;
-      const isWanted = this.#refusals > 0 && !isRepeat;
-      // A single pass must not be saved for a later state.
-      this.#verdict = typeof verdict === 'object' && !isWanted ? 'unchecked' : verdict;
-      if (verdict === 'passed' || verdict === 'unchecked') this.#isTrusted = verdict === 'passed';
-      this.#isWaiting = false;
-      this.#refusals = 0;
-      if (isWanted) takeSnapshot();
+      if (verdict === 'passed') this.#isTrusted = true;
+      else if (verdict === 'unchecked') {
+        // An idle replica does not send the state that has just failed again.
+        const isWanted = this.#refusals > 1;
+        this.#isTrusted = false;
+        this.#endCheck();
+        if (isWanted) takeSnapshot();
+      } else if (verdict.passedSample === this.#pending?.number) {
+        const { write } = this.#pending;
+        this.#endCheck();
+        write?.();
+      }
     });
     if (this.#refusals > 0) takeSnapshot();
+  }
+
+  #sendSample(port: MessagePort, capture: () => () => void): void {
+    const sample = this.#state.sample();
+    const number = ++this.#sampleCount;
+    this.#pending = { number };
+    if ('bytes' in sample) {
+      this.#state.prepare(sample.bytes);
+      this.#pending.write = capture();
+    }
+    port.postMessage({ number, sample } satisfies CheckRequest);
+  }
+
+  #endCheck(): void {
+    this.#pending = undefined;
+    this.#refusals = 0;
   }
 }

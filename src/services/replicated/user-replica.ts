@@ -15,14 +15,7 @@ import { CODE_TAG_BYTES, codeTagOf, hasCodeTag } from './code-name.js';
 import { type LoadedCode, loadUnchanged } from './load-machine.js';
 import { encodeFailure, type UserStateMachine } from './plain-machine.js';
 import { SeededMachine } from './seeded-machine.js';
-import {
-  initialOf,
-  type Losses,
-  mayBeStub,
-  RestoreCheck,
-  type Sample,
-  sampleOf,
-} from './snapshot-check.js';
+import { initialOf, mayBeStub, RestoreCheck, type Sample, sampleOf } from './snapshot-check.js';
 import { CheckedGate } from './snapshot-gate.js';
 
 export interface UserReplicaInput {
@@ -50,7 +43,11 @@ export async function actor(given: unknown): Promise<ActorBinding> {
   const machine = new UserMachine(own, input, cluster);
   const sample = (): Sample => sampleOf(own, { initial, hasApplied: machine.hasApplied }, cluster);
   const checks: SnapshotChecks = {
-    gate: new CheckedGate(sample, (allowed) => machine.prepareSnapshot(allowed)),
+    gate: new CheckedGate({
+      sample,
+      encodePlain: () => machine.encodePlain(),
+      prepare: (bytes) => (machine.prepared = bytes),
+    }),
     sample,
     // The replica has taken its last turn, and cannot wait for the separate copy of the module.
     canSnapshotAtEnd: () => {
@@ -74,14 +71,14 @@ export async function actor(given: unknown): Promise<ActorBinding> {
 class UserMachine extends SeededMachine {
   /** Whether this incarnation has applied an operation. */
   hasApplied = false;
+  /** The gate has encoded this snapshot, and the replica takes it in the same turn. */
+  prepared: Uint8Array | undefined;
   readonly #measureFromBytes: number;
   readonly #codeTag: Uint8Array | undefined;
   #hasWarned = false;
   #sizeBytes = 0;
   #hasChanged = true;
   #measureAtMs = 0;
-  /** The gate has allowed this snapshot, and the replica takes it in the same turn. */
-  #prepared: Uint8Array | undefined;
 
   constructor(
     machine: UserStateMachine,
@@ -95,7 +92,7 @@ class UserMachine extends SeededMachine {
 
   override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
     this.hasApplied = true;
-    this.#prepared = undefined;
+    this.prepared = undefined;
     this.#hasChanged = true;
     if (this.#codeTag === undefined) return super.apply(command, context);
     if (!this.#hasWarned && !hasCodeTag(command, this.#codeTag)) {
@@ -114,27 +111,27 @@ class UserMachine extends SeededMachine {
     return this.#codeTag === undefined ? result : withinLimit(result, 'read');
   }
 
-  /** Encodes the next snapshot. Returns false if that fails, or if it has any other losses. */
-  prepareSnapshot(allowed: Losses): boolean {
-    const losses = new Set<string>();
+  /** See `GatedState.encodePlain`. */
+  encodePlain(): Uint8Array | undefined {
+    let isPlain = true;
     try {
-      const bytes = super.snapshot((type) => losses.add(type));
-      if (losses.isSubsetOf(allowed)) this.#prepared = bytes;
+      const bytes = super.snapshot(() => (isPlain = false));
+      return isPlain ? bytes : undefined;
     } catch {
       // The gate takes a sample next, which reports the exception.
+      return undefined;
     }
-    return this.#prepared !== undefined;
   }
 
   override snapshot(): Uint8Array {
-    const prepared = this.#prepared;
-    this.#prepared = undefined;
+    const { prepared } = this;
+    this.prepared = undefined;
     return prepared ?? super.snapshot();
   }
 
   override restore(bytes: Uint8Array): void {
     this.#sizeBytes = bytes.length;
-    this.#prepared = undefined;
+    this.prepared = undefined;
     super.restore(bytes);
   }
 

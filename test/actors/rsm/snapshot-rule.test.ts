@@ -45,3 +45,16 @@ test('snapshot rule: neither jitter nor the allowance changes maxRaftState', asy
   const rule = ruleWith({ logMax: 16, allowance: 32, samples: [HIGHEST, 0] });
   t.same([dueAfter(rule), dueAfter(rule)], [17, 17]);
 });
+
+test('snapshot rule: a snapshot that starts late covers only the state that it captured', (t) => {
+  const rule = new SnapshotRule(100);
+  rule.applied(200);
+  const { position } = rule;
+  rule.applied(10);
+  rule.taken(position);
+  t.same([rule.isIdle, rule.isDue(210)], [false, false]);
+  rule.taken();
+  rule.taken(position);
+  t.ok(rule.isIdle, 'a newer snapshot was installed meanwhile');
+  t.end();
+});

@@ -8,7 +8,11 @@ import {
   type Sample,
   sampleOf,
 } from '../../../src/services/replicated/snapshot-check.js';
-import { CheckedGate, type Verdict } from '../../../src/services/replicated/snapshot-gate.js';
+import {
+  CheckedGate,
+  type CheckRequest,
+  type Verdict,
+} from '../../../src/services/replicated/snapshot-gate.js';
 
 class Counter {
   total = 0;
@@ -121,77 +125,90 @@ test('snapshot check: finds a field that toJSON() omits', (t) => {
   t.end();
 });
 
-function gateOf(state: { isInitial: boolean; losses?: Set<string> }) {
-  const counts = { samples: 0, snapshots: 0 };
-  const bytes = new Uint8Array(0);
-  const gate = new CheckedGate(
-    (): Sample => ({ bytes, kinds: new Map(), hasApplied: true, losses: new Set(), ...state }),
-    (allowed) => state.losses?.isSubsetOf(allowed) ?? true,
-  );
+/** The state is one byte. `sampled` and `written` list the states that have left the replica. */
+function gateOf(state: { value: number; isPlain: boolean }) {
+  const sampled: number[] = [];
+  const written: number[] = [];
+  let prepared = 0;
+  const encode = () => Uint8Array.of(state.value);
+  const gate = new CheckedGate({
+    sample: (): Sample => ({
+      bytes: encode(),
+      kinds: new Map(),
+      hasApplied: true,
+      isInitial: false,
+    }),
+    encodePlain: () => (state.isPlain ? encode() : undefined),
+    prepare: (bytes) => (prepared = bytes[0] as number),
+  });
   const listeners: ((verdict: Verdict) => void)[] = [];
   const port = {
     on: (_: string, listener: (verdict: Verdict) => void) => listeners.push(listener),
-    postMessage: () => counts.samples++,
+    postMessage: ({ sample }: CheckRequest) => 'bytes' in sample && sampled.push(...sample.bytes),
   };
-  const take = (): void => {
-    if (gate.allows()) counts.snapshots++;
+  const capture = () => {
+    const value = prepared;
+    return () => void written.push(value);
+  };
+  const take = (value = state.value): void => {
+    state.value = value;
+    if (gate.allows(capture)) capture()();
   };
   const connect = () => gate.connect(port as unknown as MessagePort, take);
-  return { counts, take, connect, receive: (verdict: Verdict) => listeners[0]?.(verdict) };
+  const receive = (verdict: Verdict) => listeners[0]?.(verdict);
+  return { sampled, written, take, connect, receive };
 }
 
 test('snapshot gate: a snapshot waits for a pass, with one sample at a time', (t) => {
-  const { counts, take, connect, receive } = gateOf({ isInitial: false });
+  const { sampled, written, take, connect, receive } = gateOf({ value: 1, isPlain: true });
   take();
   connect();
-  take();
-  t.same(counts, { samples: 1, snapshots: 0 });
+  take(2);
+  t.same(sampled, [1]);
   receive('unchecked');
-  t.same(counts, { samples: 2, snapshots: 0 }, 'the state may have changed since the sample');
+  t.same(sampled, [1, 2], 'the state may have changed since the sample');
   receive('unchecked');
-  t.same(counts, { samples: 2, snapshots: 0 }, 'an idle replica sends no more');
-  take();
+  t.same([sampled, written], [[1, 2], []], 'an idle replica sends no more');
+  take(3);
   receive('passed');
-  take();
-  t.same(counts, { samples: 3, snapshots: 2 });
+  receive({ passedSample: 3 });
+  take(4);
+  t.same(sampled, [1, 2, 3]);
+  t.same(written, [3, 4]);
   t.end();
 });
 
-test('snapshot gate: a pass of the initial state allows no other state', (t) => {
-  const state = { isInitial: true };
-  const { counts, take, connect, receive } = gateOf(state);
+test('snapshot gate: the pass of one sample allows no other state', (t) => {
+  const { sampled, written, take, connect, receive } = gateOf({ value: 1, isPlain: true });
   connect();
   take();
-  receive('passedInitial');
-  t.same(counts, { samples: 1, snapshots: 1 });
-  state.isInitial = false;
-  take();
-  t.same(counts, { samples: 2, snapshots: 1 });
-  receive({ passedOnce: new Set() });
-  take();
-  t.same(counts, { samples: 3, snapshots: 2 }, 'code that has failed needs a pass each time');
+  take(2);
+  receive({ passedSample: 1 });
+  t.same(written, [1], 'the state has changed during the check');
+  take(3);
+  receive('unchecked');
+  take(4);
+  receive({ passedSample: 2 });
+  t.same(written, [1], 'the pass of an earlier sample does not count');
+  receive({ passedSample: 3 });
+  t.same(sampled, [1, 3, 4]);
+  t.same(written, [1, 4]);
   t.end();
 });
 
 test('snapshot gate: each state with instances of classes needs its own pass', (t) => {
-  const losses = new Set<string>();
-  const { counts, take, connect, receive } = gateOf({ isInitial: false, losses });
+  const state = { value: 1, isPlain: true };
+  const { sampled, written, take, connect, receive } = gateOf(state);
   connect();
   receive('passed');
   take();
-  t.same(counts, { samples: 0, snapshots: 1 });
-  losses.add('Money');
-  take();
-  t.same(counts, { samples: 1, snapshots: 1 });
-  losses.add('URL');
-  receive({ passedOnce: new Set(['Money']) });
-  t.same(counts, { samples: 2, snapshots: 1 }, 'a class has arrived during the check');
-  receive({ passedOnce: new Set(losses) });
-  take();
-  t.same(counts, { samples: 3, snapshots: 2 });
-  losses.clear();
-  receive({ passedOnce: new Set() });
-  take();
-  t.same(counts, { samples: 3, snapshots: 4 }, 'plain data still needs no check');
+  state.isPlain = false;
+  take(2);
+  take(3);
+  t.same([sampled, written], [[2], [1]]);
+  receive({ passedSample: 1 });
+  state.isPlain = true;
+  take(4);
+  t.same([sampled, written], [[2], [1, 2, 4]], 'plain data still needs no check');
   t.end();
 });

@@ -30,8 +30,12 @@ export const SNAPSHOT_GATE = 'gate';
 
 /** Delays snapshots that may lose state. The replica keeps its log meanwhile. */
 export interface SnapshotGate {
-  /** Called before each snapshot. After a refusal, it may be called again in every turn. */
-  allows(): boolean;
+  /**
+   * Called before each snapshot. After a refusal, it may be called again in every turn. If the gate
+   * refuses, it may call `capture`, which encodes the present state and returns a function that
+   * writes that snapshot. The gate must not allow another snapshot before it calls that function.
+   */
+  allows(capture: () => () => void): boolean;
   /** The gate calls `takeSnapshot` to retry a snapshot that it has refused. */
   connect(port: MessagePort, takeSnapshot: () => void): void;
 }
@@ -94,11 +98,7 @@ export function workingReplicaBinding(
       const host = {
         log,
         complete: (port: string, event: unknown) => context.complete(port, event),
-        snapshot: (index, take) => {
-          if (taker.isTaking || checks?.gate.allows() === false) return false;
-          probe?.snapshotStarted(index, context.thread?.now() ?? 0);
-          return taker.take(index, take());
-        },
+        snapshot: gatedSnapshots(context, { taker, probe, gate: checks?.gate }),
         replay: { snapshotBytes, allowanceBytes: () => allowanceBytes, random: THREAD_LOOP.random },
         ...(clockWatch && { readClock: (now: number) => clockWatch.read(now) }),
         clusterVersion: context.thread?.clusterVersion,
@@ -136,6 +136,28 @@ export function workingReplicaBinding(
       serveChannels(context, { service, gauge, onDiskShare, checks, ...work });
       return { log, snapshots, service };
     },
+  };
+}
+
+interface SnapshotParts {
+  readonly taker: SnapshotTaker;
+  readonly probe: ReplicaProbe | undefined;
+  readonly gate: SnapshotGate | undefined;
+}
+
+/** Starts a snapshot at once, or lets the gate start it after a check of its state. */
+function gatedSnapshots({ thread }: PortContext, parts: SnapshotParts): RsmHost['snapshot'] {
+  const { taker, probe, gate } = parts;
+  return (index, take, onStart) => {
+    const start = (state: typeof take): boolean => {
+      probe?.snapshotStarted(index, thread?.now() ?? 0);
+      return taker.take(index, state());
+    };
+    const capture = () => {
+      const state = take();
+      return () => thread?.guard(() => start(() => state) && onStart());
+    };
+    return !taker.isTaking && gate?.allows(capture) !== false && start(take);
   };
 }
 
