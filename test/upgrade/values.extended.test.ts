@@ -1,8 +1,9 @@
 /** Temporal values are refused until no server runs the previous release. */
-import { rmSync, symlinkSync } from 'node:fs';
+import { readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { createMachine } from 'xstate';
+import { recover } from '../../src/entry/lazy.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { projectWith } from '../tools/cli/user-project.js';
 import { until } from '../until.js';
@@ -75,6 +76,21 @@ test('upgrade: a state machine gets Temporal values at version 8', options, asyn
   await untilAccepted(() => server.submit(due));
   await untilAccepted(() => server.snapshot());
   await untilAccepted(async () => t.type(await server.read(), Temporal.PlainDate));
+});
+
+test('upgrade: a recovered state with a Temporal value has version 8', options, async (t) => {
+  const project = projectWith(t, FILES);
+  const stateMachine = join(project, 'loans.mjs');
+  const previous = await importPrevious();
+  for (const [version, operation] of [[7, null] as const, [8, String(due)] as const]) {
+    const [dataDir, output] = [join(project, `data${version}`), join(project, `backup${version}`)];
+    // The snapshot of the previous release would lose the value, so `close` keeps the log.
+    const loans = await previous.startReplicated({ stateMachine, dataDir, replicas: 1 });
+    await loans.submit(operation).finally(() => loans.close());
+    await recover({ dataDir, stateMachine, output });
+    // The version follows the 8 bytes of the magic number.
+    t.equal(readFileSync(output).readUInt32LE(8), version);
+  }
 });
 
 test('upgrade: a system gets Temporal values at version 8', options, async (t) => {

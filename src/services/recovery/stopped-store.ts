@@ -4,6 +4,11 @@
  */
 
 import { statSync } from 'node:fs';
+import {
+  CLUSTER_VERSION,
+  type ClusterVersionSource,
+  hasClusterVersion8,
+} from '../../../actors/cluster-version.js';
 import { DurableMachine } from '../../../actors/durable/durable-machine.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { highestWatermarks, newestCopies } from '../../../actors/rsm/backup-protocol.js';
@@ -97,7 +102,9 @@ async function replayStore(
     return 'kv';
   });
   const { content, shards } = description;
-  const create = await contentFactory(dataDir, content, stateMachine, hadCode);
+  let clusterVersion = supportedVersionOf(dataDir);
+  const cluster = { clusterVersion: () => clusterVersion };
+  const create = await contentFactory(dataDir, content, { stateMachine, hadCode, cluster });
   const hash = stateMachine && (await hashModule(moduleUrl(stateMachine)));
   if (hash) checkRecoveryCode(dataDir, hash, codeVersion);
   const found = groups.flatMap(({ gid, nodes }) => {
@@ -138,7 +145,9 @@ async function replayStore(
     movingShards: numbers.filter((shard) => (copies.get(shard)?.stage ?? 'owned') !== 'owned'),
     warnings,
   };
-  const clusterVersion = supportedVersionOf(dataDir);
+  // Replayed operations may have put a Temporal value into a state of an older version.
+  const isOld = content === USER_CONTENT && !hasClusterVersion8(cluster);
+  if (isOld && !contents.every(canSnapshot)) clusterVersion = CLUSTER_VERSION;
   async function* backup(createdMs = header.createdMs): BackupStream {
     const encoder = new BackupEncoder();
     yield encoder.begin({ ...header, createdMs }, clusterVersion);
@@ -163,11 +172,27 @@ function groupsWarning(count: number): string {
   );
 }
 
+function canSnapshot({ machine }: { readonly machine: StateMachine }): boolean {
+  try {
+    machine.snapshot();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+interface UserContent {
+  readonly stateMachine: string | URL | undefined;
+  /** The operations begin with code tags. */
+  readonly hadCode: boolean;
+  /** Gives the version of the snapshots. */
+  readonly cluster: ClusterVersionSource;
+}
+
 async function contentFactory(
   dataDir: string,
   content: string,
-  stateMachine: string | URL | undefined,
-  hasCodeTags: boolean,
+  { stateMachine, hadCode, cluster }: UserContent,
 ): Promise<CreateContent> {
   if (content === USER_CONTENT) {
     if (stateMachine === undefined) {
@@ -175,7 +200,7 @@ async function contentFactory(
       throw usage(`${dataDir} holds the log of your own state machine: ${remedy}`);
     }
     const create = await loadStateMachine(moduleUrl(stateMachine));
-    return () => new (hasCodeTags ? TaggedMachine : SeededMachine)(create());
+    return () => new (hadCode ? TaggedMachine : SeededMachine)(create(), cluster);
   }
   if (stateMachine !== undefined) {
     throw usage(`${dataDir} holds '${content}', not your own state machine: leave its module out`);
