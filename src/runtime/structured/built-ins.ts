@@ -85,7 +85,10 @@ function isNative(value: unknown): boolean {
 }
 
 function isProvidedByNode(type: { readonly name: string }): boolean {
-  const has = (owner: unknown): boolean => Object(owner)[type.name] === type;
+  // The module `stream` inherits `EventEmitter`, which has all its content in its fields.
+  const has = (owner: object = {}): boolean => {
+    return Object.hasOwn(owner, type.name) && Reflect.get(owner, type.name) === type;
+  };
   // A class that the user has assigned to a global variable is enumerable.
   if (has(globalThis)) return !Object.prototype.propertyIsEnumerable.call(globalThis, type.name);
   return has(Intl) || MODULES.some((name) => has(globalThis.process?.getBuiltinModule?.(name)));

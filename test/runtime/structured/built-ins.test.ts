@@ -1,5 +1,6 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 /** Every built-in class in every place that copies or compares a value: it is kept or refused. */
+import { EventEmitter } from 'node:events';
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { sentInput, withDecodedInput } from '../../../src/runtime/host/actor-input.js';
@@ -235,6 +236,10 @@ test("values: a state machine may use instances of the user's classes", (t) => {
   const value = [new Account(), new Request(), new Decimal()];
   const copy = decodeStructured(encodeStructured(value, { isStrict: true }));
   t.same(copy, [{ balance: 5 }, { path: '/' }, '1.5']);
+  class Bank extends EventEmitter {
+    total = 5;
+  }
+  t.has(decodeStructured(encodeStructured(new Bank(), { isStrict: true })), { total: 5 });
   t.end();
 });
 
@@ -307,6 +312,11 @@ test('values: the exhaustive search never merges values that differ in a hidden 
         return (this as any).count >= n;
       },
     }),
+    'a proxy': (n) => new Proxy({}, { get: (_, name) => (name === 'n' ? n : undefined) }),
+    'shared bytes': (n) => {
+      const bytes = new Uint8Array(2);
+      return [bytes.subarray(0, 1), bytes.subarray(n - 1, n)];
+    },
     'a null prototype': (n) => (n === 1 ? {} : Object.create(null)),
     'a hole': (n) => (n === 1 ? [undefined] : new Array(1)),
     'the groups of a match': (n) => (n === 1 ? /(?<a>x)/ : /(?<b>x)/).exec('x'),
@@ -323,6 +333,7 @@ test('values: the exhaustive search never merges values that differ in a hidden 
     const [first, second] = [keyOf(make(1)), keyOf(make(2))];
     t.ok(first === undefined || first !== second, name);
   }
+  t.type(keyOf([Buffer.from('a'), Buffer.from('b')]), 'string', 'buffers of one pool');
   t.end();
 });
 

@@ -1,5 +1,6 @@
 /** Turns the user's data into a text, so that the search recognizes a state that it has seen. */
 import { SENDER } from '../../../../actors/copy-data.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import {
   builtInClassOf,
   hasPrivateMembers,
@@ -11,6 +12,8 @@ import type { Constants } from './constants.js';
 
 /** Deeper data would overflow the stack. Messages and records have the same limit. */
 const DEPTH_MAX = 1000;
+/** A browser cannot detect a proxy. */
+const isProxy = globalThis.process?.getBuiltinModule?.('node:util').types.isProxy;
 
 /** The search cannot model the module. The message continues the words "not run, because". */
 export class UnsupportedModule extends Error {}
@@ -26,7 +29,7 @@ export function fingerprint(
   order: Order = 'kept',
   constants?: Constants,
 ): string {
-  const walk = { owner, order, constants, seen: new Map(), isShared: false };
+  const walk: Walk = { owner, order, constants, seen: new Map(), isShared: false };
   const text = textOf(value, walk, 0);
   // The numbers of shared parts depend on the order.
   if (!walk.isShared || order === 'kept') return text;
@@ -43,6 +46,8 @@ interface Walk {
   readonly order: Order;
   readonly constants: Constants | undefined;
   isShared: boolean;
+  /** The parts of each buffer that the walk has read. */
+  bytes?: Map<ArrayBufferLike, Uint8Array[]>;
 }
 
 function textOf(value: unknown, walk: Walk, depth: number): string {
@@ -55,6 +60,7 @@ function textOf(value: unknown, walk: Walk, depth: number): string {
   walk.isShared ||= known !== undefined;
   if (known !== undefined) return `^${known}`;
   walk.seen.set(value, walk.seen.size);
+  if (isProxy?.(value)) refuse(walk, 'a proxy');
   if (depth > DEPTH_MAX) refuse(walk, `data that is nested more than ${DEPTH_MAX} levels deep`);
   const identity = walk.constants && Object.isFrozen(value) && `!${walk.constants.numberOf(value)}`;
   return (identity || '') + objectText(value, walk, depth);
@@ -131,13 +137,25 @@ function partsOfError(error: Error, walk: Walk): unknown[] {
 function contentsOf(object: object, name: string | undefined, walk: Walk): unknown {
   // Steps share a Temporal value like a frozen object, so `===` can find a constant.
   if (isTemporalClass(name)) return [walk.constants?.numberOf(object), temporalText(name, object)];
-  if (name === 'ArrayBuffer') return new Uint8Array(object as ArrayBuffer).join();
+  if (name === 'ArrayBuffer') return bytesText(new Uint8Array(object as ArrayBuffer), walk);
   if (name !== undefined && ArrayBuffer.isView(object)) {
-    return new Uint8Array(object.buffer, object.byteOffset, object.byteLength).join();
+    return bytesText(new Uint8Array(object.buffer, object.byteOffset, object.byteLength), walk);
   }
   if (name === 'RegExp') return [String(object), (object as RegExp).lastIndex];
   if (name === 'Date') return object.valueOf();
   return refuse(walk, `an instance of ${object.constructor?.name || 'a class'}`);
+}
+
+/** A write through one view changes an overlapping view, but not in the search's copies of them. */
+function bytesText(bytes: Uint8Array, walk: Walk): string {
+  walk.bytes ??= new Map();
+  const others = getOrAdd(walk.bytes, bytes.buffer, () => []);
+  const startsBeforeEnd = (a: Uint8Array, b: Uint8Array) => a.byteOffset < b.byteOffset + b.length;
+  if (others.some((it) => startsBeforeEnd(it, bytes) && startsBeforeEnd(bytes, it))) {
+    refuse(walk, 'two views of the same bytes');
+  }
+  others.push(bytes);
+  return bytes.join();
 }
 
 function refuse({ owner }: Walk, what: string): never {
