@@ -1,6 +1,7 @@
 /** Runs an actor or a family in the real actor loop, with a manual disk, timers and invokes. */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { Actor } from '../../../actors/actor.js';
+import { concatenate } from '../../../actors/codec/bytes.js';
 import type { Envelope, Input, Outgoing } from '../../../actors/ports.js';
 import { Supervisor } from '../../../src/runtime/host/supervision.js';
 import type { SystemFamily } from '../../../src/services/system/define.js';
@@ -36,6 +37,8 @@ interface Options extends Partial<PartitionHost> {
 export class TestHost {
   readonly records: Uint8Array[];
   readonly sent: unknown[] = [];
+  /** The payloads of all messages, including the frames of links. */
+  readonly payloads: Uint8Array[] = [];
   readonly emitted: unknown[] = [];
   readonly published: unknown[] = [];
   /** The exceptions that did not end the actor. */
@@ -63,7 +66,11 @@ export class TestHost {
       : machineBinding(spec, hostOf);
     const boot = { name: 'me', incarnation: 1, input: undefined };
     const complete = (port: string) => this.inbox.push({ type: 'completed', port, event: 0 });
-    const send = (it: Outgoing) => this.sent.push(decodeMessage(it.payload as Uint8Array)?.event);
+    const send = ({ payload }: Outgoing) => {
+      const bytes = concatenate([payload].flat());
+      this.payloads.push(bytes);
+      this.sent.push(decodeMessage(bytes)?.event);
+    };
     const write = (record: Uint8Array | Uint8Array[], token: number) => {
       this.records.push(Array.isArray(record) ? Buffer.concat(record) : Buffer.from(record));
       this.#written = token;

@@ -1,5 +1,6 @@
 /** The messages that their receivers could not handle. They stay until the application decides. */
 import type { Address } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { DEAD_LETTER_EVENT } from '../../../runtime/host/control-protocol.js';
 import { describeFailure, type Failure } from '../../../runtime/host/failure.js';
 import { senderAddress, serverOf } from '../messaging/addresses.js';
@@ -66,12 +67,15 @@ export class DeadLetters {
   }
 
   remove(number: number): void {
-    this.bytes -= (this.#letters.get(number) as Uint8Array).length + ROW_OVERHEAD_BYTES;
+    const value = this.#letters.get(number);
+    assert(value !== undefined, 'a dead letter exists until it is removed');
+    this.bytes -= value.length + ROW_OVERHEAD_BYTES;
     this.#letters.delete(number);
     this.#driver.setRow(rowKey(ROW.letter, '', number), undefined);
   }
 
   #note(number: number, value: Uint8Array): void {
+    assert(!this.#letters.has(number), 'a new dead letter replaces no other');
     this.#letters.set(number, value);
     this.#lastNumber = Math.max(this.#lastNumber, number);
     this.bytes += value.length + ROW_OVERHEAD_BYTES;

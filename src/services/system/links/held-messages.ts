@@ -4,6 +4,7 @@
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { DELAYED } from '../messaging/frames.js';
 import {
   decodeKept,
@@ -62,6 +63,7 @@ export class HeldMessages {
   }
 
   hold(member: Address, message: KeptMessage): void {
+    assert(this.#driver.exists(member), 'a message is held only for a member that exists');
     const value = encodeKept({ ...message, flags: message.flags | DELAYED });
     const number = this.#lastNumber + 1;
     this.#append(member, number, value);
@@ -127,7 +129,8 @@ export class HeldMessages {
   }
 
   #shift(mailbox: Mailbox): HeldMessage {
-    const held = mailbox.oldest as HeldMessage;
+    const held = mailbox.oldest;
+    assert(held !== undefined, 'a member has the held message that it takes');
     mailbox.oldest = held.next;
     if (held.next === undefined) this.#mailboxes.delete(mailbox.source);
     this.#driver.setRow(rowKey(ROW.held, mailbox.source, held.number), undefined);
@@ -137,6 +140,7 @@ export class HeldMessages {
   }
 
   #putBack(mailbox: Mailbox, held: HeldMessage): void {
+    assert(mailbox.oldest === held.next, 'a held message returns to its place in the order');
     mailbox.oldest = held;
     this.#mailboxes.set(mailbox.source, mailbox);
     this.#driver.setRow(rowKey(ROW.held, mailbox.source, held.number), held.value);

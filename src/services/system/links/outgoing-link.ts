@@ -4,6 +4,7 @@
  */
 
 import type { Address } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { limit } from '../../../../machines/limits.js';
 import {
   encodeControl,
@@ -90,6 +91,7 @@ export class OutgoingLink {
 
   /** Reads the row `sent`. Call this before `loadPacket`. */
   loadLast(row: Uint8Array): void {
+    assert(!this.hasPackets, 'a link loads its last number before its packets');
     this.#last = numberAt(row);
     this.#isInterrupted = numberAt(row, 1) === 1;
   }
@@ -205,6 +207,7 @@ export class OutgoingLink {
   }
 
   #transmit(packet: Packet): void {
+    assert(packet.stage !== 'unstored', 'a packet is on disk before it is sent');
     const flags = (packet === this.#oldest ? OLDEST : 0) | (packet.stage === 'stored' ? 0 : RESENT);
     if (packet.stage === 'stored') packet.stage = 'sent';
     this.#driver.send(this.to, packetFrame(packet.bytes, flags));
@@ -212,6 +215,7 @@ export class OutgoingLink {
 
   #append(bytes: Uint8Array, stage: Packet['stage']): Packet {
     const { first, last } = numbersOf(bytes);
+    assert(first > (this.#newest?.last ?? 0), 'the numbers of the packets of a link increase');
     const key = rowKey(ROW.packet, this.to, first);
     const packet: Packet = { key, bytes, first, last, stage, next: undefined };
     if (this.#newest !== undefined) this.#newest.next = packet;
@@ -223,11 +227,13 @@ export class OutgoingLink {
   }
 
   #shift(): Packet {
-    const packet = this.#oldest as Packet;
+    const packet = this.#oldest;
+    assert(packet !== undefined, 'a link has the packet that it removes');
     this.#oldest = packet.next;
     if (packet === this.#newest) this.#newest = undefined;
     if (packet === this.#unsent) this.#unsent = packet.next;
     else {
+      assert(this.#inFlight.packets > 0, 'a packet that was sent counts as in flight');
       this.#inFlight.packets--;
       this.#inFlight.bytes -= packet.bytes.length;
     }

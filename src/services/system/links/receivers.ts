@@ -4,6 +4,7 @@
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { LINK_GAP_EVENT } from '../../../runtime/host/control-protocol.js';
 import {
   type Control,
@@ -63,7 +64,9 @@ class IncomingLink implements MessageQueue {
   }
 
   take(number: number, poison: Error | undefined): boolean {
-    const packet = this.packets[0] as ArrivedPacket;
+    const [packet] = this.packets;
+    assert(packet !== undefined && number <= packet.last, 'a link has the message that it takes');
+    assert(number > this.position, 'a link takes each message once, and in order');
     if (number === packet.last) this.packets.shift();
     this.position = number;
     this.#receiver.handle(this, packet.messages[number - packet.first] as LinkMessage, poison);
@@ -146,6 +149,7 @@ export class Receivers {
     const driver = this.#driver;
     for (const [link, kind] of this.#answers) {
       const { source, position, received } = link;
+      assert(position <= received, 'a link acknowledges only messages that it has received');
       if (link.hasMoved) driver.setRow(link.key, encodeNumbers(position));
       link.hasMoved = false;
       const frame = encodeControl({ kind, position, received });

@@ -1,6 +1,7 @@
 /** All outgoing links of a driver: their writes, their probes, and the answers of the receivers. */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { APPLICATION, ownerOf, serverOf, withoutServer } from '../messaging/addresses.js';
 import { type Control, encodeControl, type LinkMessage } from '../messaging/frames.js';
@@ -82,6 +83,7 @@ export class Senders {
   seal(): void {
     const turn = this.#turn;
     this.#turn = undefined;
+    assert(!turn || this.#driver.outbox.unwritten !== undefined, 'new packets wait for a write');
     for (const link of turn?.links ?? []) {
       turn?.onStored.push(link.seal());
       this.#busy.add(link);
