@@ -202,5 +202,7 @@ export const REPAIR_PROGRESS = 2;
 export const FLAG_WORDS = 4;
 /** The `event` of the warning that a message has become a dead letter. */
 export const DEAD_LETTER_EVENT = 'dead_letter';
+/** The `event` of the warning that an actor or a member in a final state has ignored a message. */
+export const IGNORED_MESSAGE_EVENT = 'message_ignored';
 /** The `event` of the warning that one end of a reliable link has older data than before. */
 export const LINK_GAP_EVENT = 'link_gap';

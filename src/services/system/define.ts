@@ -48,7 +48,8 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
 }
 
 /**
- * Any number of actors with one machine. The first message to a key creates its member.
+ * Any number of actors with one machine. A call, or a message to `member(family, key)`, creates the
+ * member of its key.
  *
  * @example
  * const orders: SystemFamily = { machine: createMachine({}), persist: true };
@@ -57,8 +58,9 @@ export interface SystemFamily<M extends AnyStateMachine = AnyStateMachine> exten
   /** With this many members, the family creates no more. Default 250,000. */
   readonly membersMax?: number;
   /**
-   * Removes a member this long after it has reached a final state. A later message creates the
-   * member afresh. A failed member is never removed. By default, finished members stay.
+   * Removes a member this long after it has reached a final state. A later call, or a message to
+   * `member(family, key)`, creates the member afresh. A failed member is never removed. By default,
+   * finished members stay.
    */
   readonly expireAfterMs?: number;
 }

@@ -34,7 +34,7 @@ import type { LinkDriver, LinkHost } from './links/link-host.js';
 import { backlogError, Links } from './links/links.js';
 import { outgoing, splitKeyAddress } from './messaging/addresses.js';
 import { type Delivery, deliveryOf, linkedDeliveryOf } from './messaging/delivery.js';
-import { EXPECTED, isCallProbe, isFrame } from './messaging/frames.js';
+import { DELAYED, EXPECTED, isCallProbe, isFrame } from './messaging/frames.js';
 import { encodeMessage, type Rejection } from './messaging/messages.js';
 import { nameOfPeer, type Peer } from './messaging/peers.js';
 import { Outbox } from './outbox.js';
@@ -373,20 +373,28 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   }
 
   #reportDrop({ event, from }: Delivery, rejection: Rejection | undefined): void {
-    if (rejection === undefined || rejection.reason === 'finished' || rejection.isReported) return;
+    if (rejection === undefined || rejection.isReported) return;
+    const { error } = rejection;
     this.host.addCount?.(ACTOR_COUNTERS.dropped, 1);
-    this.host.reportDrop(`dropped '${event.type}' from '${from}': ${rejection.error.message}`);
+    this.host.reportDrop(`dropped '${event.type}' from '${from}': ${error.message}`, error);
   }
 
   #pass(delivery: Delivery): Rejection | undefined {
-    const { from, to, event } = delivery;
+    const { from, to, event, caller, linkFlags = 0 } = delivery;
     const key = splitKeyAddress(to);
     if (key !== undefined) {
       this.#calls.onKeyReply(key.tag, from, encodeMessage('event', event));
       return undefined;
     }
     if (from.includes('@')) visitObjects(event, markServer);
-    return this.deliver(delivery);
+    const rejection = this.deliver(delivery);
+    // A finished receiver rejects a call, and a message that was held or was a dead letter.
+    const isIgnored =
+      rejection?.reason === 'finished' && caller === undefined && (linkFlags & DELAYED) === 0;
+    if (!isIgnored) return rejection;
+    // A crash before the write repeats a reliable message, which must count only once.
+    this.outbox.whenStored(() => this.host.reportIgnored?.(delivery));
+    return undefined;
   }
 
   #passKept(message: KeptMessage, { mayCreate }: { mayCreate: boolean }): Rejection | undefined {

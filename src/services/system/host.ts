@@ -9,6 +9,7 @@ import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { MemberTimers } from './families/member-timers.js';
 import type { StoredLetter } from './links/dead-letters.js';
 import type { LinkHost } from './links/link-host.js';
+import type { Delivery } from './messaging/delivery.js';
 import type { Step, StepperHost } from './stepping/stepper.js';
 import type { ActorState, Invoke, Outcome } from './storage/records.js';
 
@@ -40,7 +41,9 @@ export const ACTOR_COUNTERS = {
   dropped: 1,
   /** The exceptions that did not end the router's actor. */
   exceptions: 2,
-  length: 3,
+  /** The messages that an actor or a member has ignored, because it was in a final state. */
+  ignored: 3,
+  length: 4,
 } as const;
 
 /** The parts of an inspection that a record does not have. */
@@ -127,8 +130,10 @@ export interface MachineHost extends StepperHost {
   emit(name: Address, payload: Uint8Array): void;
   /** Reports an exception that does not end the router's actor. */
   reportException(name: Address, message: string, error: unknown): void;
-  /** Reports an event that did not reach a member or an invoke. */
-  reportDrop(message: string): void;
+  /** Reports an event that did not reach a member or an invoke. `cause` is a member's refusal. */
+  reportDrop(message: string, cause?: Error): void;
+  /** Reports a message that has reached an actor or a member in its final state. */
+  reportIgnored?(message: Delivery): void;
   /** Returns true only once for each invoke that the machine declares. */
   isFirstDrop?(invoke: Invoke): boolean;
   /** Called before the start. */

@@ -101,13 +101,14 @@ export class ExhaustivePhase {
   /** Adds the search's goals, events and activity to the counters of the seeds. */
   withGoals(counters: Counters): Counters {
     if (this.#latest === undefined) return counters;
-    const { reached, hasCheckedCall, sent, isIdle, end } = this.#latest;
+    const { reached, hasCheckedCall, sent, ignored, isIdle, end } = this.#latest;
     const { conditions, checks } = this.#search;
     const merged = { ...counters };
     for (const name of conditions)
       merged[FACTS.sometimes + name] ||= Number(reached.includes(name));
     if (checks.includes('linearizable')) merged[`${FACTS.call}finished`] ||= Number(hasCheckedCall);
     for (const type of sent) merged[FACTS.event + type] ??= 1;
+    for (const message of ignored) merged[FACTS.ignored + message] ??= 1;
     if (!isIdle && end !== 'unsupported') merged[ACTIVE_RUNS] ||= 1;
     return merged;
   }

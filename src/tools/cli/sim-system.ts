@@ -177,7 +177,10 @@ export function summaryOf(
       ? `Runs were cut short: ${plural(cut, 'long run')} reached the limit of ${limit}.`
       : undefined,
     caveat: caveatOf(search),
-    warnings: [...warningsOf(search, counters), ...(hasFailed ? [] : uncheckedCalls(counters))],
+    warnings: [
+      ...warningsOf(search, counters),
+      ...(hasFailed ? [] : [...uncheckedCalls(counters), ...ignoredMessages(counters)]),
+    ],
     unmet: hasFailed ? [] : unmetGoals(counters),
   };
 }
@@ -271,6 +274,14 @@ function uncheckedCalls(counters: Counters): string[] {
   return missing(counters, 'operation').map((name) => {
     return `linearizable checked no ${name}, because none returned a known result`;
   });
+}
+
+function ignoredMessages(counters: Counters): string[] {
+  const messages = subjectsOf(counters, 'ignored').sort();
+  if (messages.length === 0) return [];
+  return [
+    `some messages were ignored, because their receiver had finished: ${messages.join(', ')}`,
+  ];
 }
 
 function unmetGoals(counters: Counters): string[] {

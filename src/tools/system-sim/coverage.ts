@@ -5,6 +5,7 @@
 import type { AnyMachineSnapshot, AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { copyData } from '../../../actors/copy-data.js';
+import type { Address } from '../../../actors/ports.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { isSameState } from '../../runtime/xstate/snapshots.js';
 import type { SystemDefinition } from '../../services/system/define.js';
@@ -35,6 +36,8 @@ export const FACTS = {
   deployedFrom: 'deployed from: ',
   /** The subject is the text of the warning. */
   deployWarning: 'deploy warning: ',
+  /** The subject is an event's type and its finished receiver, such as `'paid' to 'order'`. */
+  ignored: 'ignored: ',
   unknownState: 'unknown state: ',
   unknownTag: 'unknown tag: ',
   unknownEvent: 'unknown event: ',
@@ -101,6 +104,11 @@ export class Coverage {
     return [...this.#events.keys()];
   }
 
+  /** The subjects of `FACTS.ignored`. */
+  get ignored(): string[] {
+    return subjectsOf(this.#counters, 'ignored');
+  }
+
   expect(fact: Fact, subject: string): void {
     this.#counters[FACTS[fact] + subject] ??= 0;
   }
@@ -148,6 +156,11 @@ export class Coverage {
       if (effect.type === 'send' && actorOf(effect.to) !== APPLICATION)
         this.noteEvent(effect.event.type, []);
     }
+  }
+
+  /** A message has reached an actor or a member in its final state. A family counts as one. */
+  noteIgnored(receiver: Address, type: string): void {
+    this.note('ignored', `'${type}' to '${actorOf(receiver)}'`);
   }
 
   /** An `always` transition follows an event, but does not take it. */

@@ -253,9 +253,8 @@ export class SimulatedSystem {
       reportException: (...report) => this.#reportException(...report),
       // The exception has already failed the run.
       publishFailure: () => {},
-      reportDrop: (message) => {
-        if (!this.queues.isHandling(context.name)) sim.narrate(context.name, `has ${message}`);
-      },
+      reportDrop: (message, cause) => this.#reportDrop(context.name, message, cause),
+      reportIgnored: ({ to, event }) => run.coverage.noteIgnored(to, event.type),
       open: (count) => {
         memberCount = count;
         // A restart changes the result of `isDown`, and may have removed the members.
@@ -303,6 +302,14 @@ export class SimulatedSystem {
     if (this.#sim.violations.length > 0 || !run.isChecked) return;
     this.#sim.narrate(name, `reports an exception: ${problem}`);
     run.violate('exception', `${name}: ${problem}: ${run.errorText(error)}`, [name]);
+  }
+
+  /** The driver has no links, so it also reports a reliable message that becomes a dead letter. */
+  #reportDrop(name: Address, message: string, cause: Error | undefined): void {
+    if (!this.queues.isHandling(name)) this.#sim.narrate(name, `has ${message}`);
+    else if (Object(cause).code === 'NOT_FOUND') {
+      this.queues.noteDeadLetter(name, 'that member does not exist');
+    }
   }
 
   #noteRemoval(member: Address): void {

@@ -2,7 +2,11 @@
 import { concatenate } from '../../../actors/codec/bytes.js';
 import type { Address, Envelope, Outgoing } from '../../../actors/ports.js';
 import type { ThreadDeath } from '../../runtime/host/actor-thread.js';
-import { DEAD_LETTER_EVENT, OVERFLOW_EVENT } from '../../runtime/host/control-protocol.js';
+import {
+  DEAD_LETTER_EVENT,
+  IGNORED_MESSAGE_EVENT,
+  OVERFLOW_EVENT,
+} from '../../runtime/host/control-protocol.js';
 import { Endpoint } from '../../runtime/host/endpoint.js';
 import { describeOverflow, MAILBOX_INPUTS_MAX } from '../../runtime/router/overflow.js';
 import { MemoryLog } from '../../runtime/storage/log/memory-log.js';
@@ -31,6 +35,8 @@ import { TestActor } from './test-actor.js';
 import { TestStubs } from './test-stubs.js';
 
 const NO_TRAFFIC = { sent: 0, duplicated: 0, dropped: 0, refused: 0, delivered: 0 };
+/** The reports that a test prints. Exceptions reach the test as rejections instead. */
+const PRINTED_EVENTS = [OVERFLOW_EVENT, DEAD_LETTER_EVENT, IGNORED_MESSAGE_EVENT];
 
 export type HostOptions = Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit'>;
 
@@ -215,9 +221,7 @@ export class TestHost implements SystemHost {
       report: (level, event, message, fields) => {
         const at = scheduler.now();
         monitor.onEvent({ type: 'log', actor: name, at, level, event, message, fields });
-        // Exceptions reach the test as rejections instead.
-        if (event === OVERFLOW_EVENT || event === DEAD_LETTER_EVENT)
-          console.error(`conclave: actor '${name}': ${message}`);
+        if (PRINTED_EVENTS.includes(event)) console.error(`conclave: actor '${name}': ${message}`);
       },
       onCrash: (error) => this.#crashed(slot, error),
     });

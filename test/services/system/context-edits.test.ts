@@ -42,7 +42,12 @@ test('new fields: each member stores its own initial values, and no action runs'
   const [a, b] = ['f#a', 'f#vip'].map((it) => (loader.load(it, wallet) as any).state.snapshot);
   t.has([a.context, b.context], [{ id: 'a' }, { id: 'vip', discount: 5 }]);
   t.ok(a.context.fees !== b.context.fees && a.context.fees !== spec.input.fees);
-  const added = { id: 'k', self: { $peer: 'f#k@s' }, bank: { $peer: 'bank' }, fees: [] };
+  const added = {
+    id: 'k',
+    self: { $peer: 'f#k@s', $mayCreate: false },
+    bank: { $peer: 'bank' },
+    fees: [],
+  };
   const loaded = load(spec, wallet);
   t.same([loaded.context, loaded.isUpgraded, loaded.warned], [{ ...EARNED, ...added }, true, []]);
 });

@@ -11,18 +11,19 @@ import { projectWith } from '../../tools/cli/user-project.js';
 
 file.setTimeout(0);
 
-const MODULE = `import { defineSystem, peer, senderOf } from 'conclave/system';
+const MODULE = `import { defineSystem, member, peer, senderOf } from 'conclave/system';
 import { createMachine, enqueueActions, fromCallback } from 'xstate';
 const die = () => process.kill(process.pid, 'SIGKILL');
 // A message that a later process handles again has another pid.
 const aim = (enqueue, { victim }, role) => {
   if (victim?.role === role && victim.pid === process.pid) enqueue.sendTo('killer', { type: 'stored' });
 };
+const targetOf = (to) => (to.includes('#') ? member(...to.split('#')) : peer(to));
 const relay = enqueueActions(({ context: { sent }, event, enqueue }) => {
   const { to, count, victim } = event;
   const last = sent[to] ?? 0;
   aim(enqueue, event, 'sender');
-  for (let n = last + 1; n <= last + count; n++) enqueue.sendTo(peer(to), { type: 'note', n, victim });
+  for (let n = last + 1; n <= last + count; n++) enqueue.sendTo(targetOf(to), { type: 'note', n, victim });
   enqueue.assign({ sent: { ...sent, [to]: last + count } });
 });
 // For each sender, the context has the ranges of consecutive numbers that have arrived.

@@ -11,9 +11,10 @@ import { FOREVER, starterOf } from './module-project.js';
 
 const MACHINES = `import { enqueueActions } from 'xstate';
 import { writeFileSync } from 'node:fs';
+const targetOf = (to) => (to.includes('#') ? member(...to.split('#')) : peer(to));
 const relay = createMachine({ context: { sent: 0 }, on: { relay: { actions: enqueueActions(({ context, event, enqueue }) => {
   const { to, count = 1, ...more } = event;
-  for (let at = 1; at <= count; at++) enqueue.sendTo(peer(to), { ...more, type: 'note', n: context.sent + at });
+  for (let at = 1; at <= count; at++) enqueue.sendTo(targetOf(to), { ...more, type: 'note', n: context.sent + at });
   enqueue.assign({ sent: context.sent + count });
 }) } } });
 const explode = ({ event: { n, poison, how, file } }) => {

@@ -3,6 +3,7 @@
 import { type Test, test } from 'tap';
 import { assign, createMachine, emit, enqueueActions, fromPromise, sendTo } from 'xstate';
 import { defineSystem, peer } from '../../../src/services/system/index.js';
+import { creatingPeer } from '../../../src/services/system/messaging/peers.js';
 import { testSystem } from '../../../src/tools/system-test/index.js';
 
 /** Passes on each event in `events` to the address `to`. */
@@ -10,7 +11,7 @@ const relay = createMachine({
   on: {
     relay: {
       actions: enqueueActions(({ event, enqueue }: any) => {
-        for (const it of event.events) enqueue.sendTo(peer(event.to), it);
+        for (const it of event.events) enqueue.sendTo(creatingPeer(event.to), it);
       }),
     },
   },

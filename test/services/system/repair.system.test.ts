@@ -37,8 +37,9 @@ const order = createMachine({
     expired: { type: 'final' },
   },
 }, { actors: { charge } });
+const targetOf = (to) => (to.includes('#') ? member(...to.split('#')) : peer(to));
 const flood = createMachine({ on: { go: { actions: enqueueActions(({ event, enqueue }) => {
-  for (let n = 0; n < event.count; n++) enqueue.sendTo(peer(event.to), { type: 'noise' });
+  for (let n = 0; n < event.count; n++) enqueue.sendTo(targetOf(event.to), { type: 'noise' });
 }) } } });
 export default defineSystem({
   actors: { single: { machine: order, persist: true }, plain: { machine: order, persist: false }, flood: { machine: flood, persist: false } },
@@ -186,7 +187,7 @@ test('health counts waiting and dropped messages, also those of a crash', async 
   const system = await starterOf(t, { shop: SHOP })('shop');
   const flood = (to: string, count: number) =>
     system.actors.flood.send({ type: 'go', to, count }, FOREVER);
-  const counts = { waiting: 0, outgoing: 0, deadLetters: 0, dropped: 0, exceptions: 0 };
+  const counts = { waiting: 0, outgoing: 0, deadLetters: 0, dropped: 0, ignored: 0, exceptions: 0 };
   const idle = { status: 'running', ...counts, lastError: undefined };
   await flood('single', 5);
   await until(() => system.health().actors.single.waiting === 0);

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 import { test } from 'tap';
 import { copyData } from '../../../actors/copy-data.js';
-import { defineSystem, peer } from '../../../src/services/system/index.js';
+import { defineSystem, member, peer } from '../../../src/services/system/index.js';
 import { ActivityBoard, LoopWatchdog, seedRun } from '../../../src/tools/cli/loop-watchdog.js';
 import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
 import { simulateVerified } from '../../../src/tools/sim-api/index.js';
@@ -69,7 +69,7 @@ test('stubs: they cannot change an actor, but get its functions and instances', 
 test('checks: a change to a snapshot reaches neither the actor nor a later check', async (t) => {
   const machine = x.createMachine({ context: { list: [1, 2] }, on: { go: {} } });
   const starter = x.createMachine({
-    entry: x.sendTo(peer('f#1'), { type: 'go' }),
+    entry: x.sendTo(member('f', '1'), { type: 'go' }),
     after: { 99: {} },
   });
   const invariant = ({ a }: any, { families }: any) => {

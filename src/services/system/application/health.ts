@@ -35,6 +35,8 @@ export interface ActorHealth {
   readonly deadLetters: number;
   /** The messages that a crash, a downtime, a limit or a network fault has dropped. */
   readonly dropped: number;
+  /** The messages that it has ignored, because it or their member was in a final state. */
+  readonly ignored: number;
   /** The crashes, and the exceptions that the actor has survived. */
   readonly exceptions: number;
   /** The last exception that was reported. */
@@ -175,6 +177,7 @@ export class HealthMonitor {
       dropped:
         Math.max(0, dropped + account.lost - repeats) +
         (counters[ACTOR_COUNTERS.dropped] as number),
+      ignored: counters[ACTOR_COUNTERS.ignored] as number,
       exceptions: account.crashes + (counters[ACTOR_COUNTERS.exceptions] as number),
       lastError: this.#lastErrors.get(ownerOf(name)),
     };
@@ -201,6 +204,7 @@ function combined(a: ActorHealth, b: ActorHealth): ActorHealth {
     outgoing: a.outgoing + b.outgoing,
     deadLetters: a.deadLetters + b.deadLetters,
     dropped: a.dropped + b.dropped,
+    ignored: a.ignored + b.ignored,
     exceptions: a.exceptions + b.exceptions,
     lastError: a.lastError,
   };

@@ -32,7 +32,14 @@ const POLL_MS = 10;
 const QUIET_MS = 10_000;
 /** A closing server waits this long for another one's handover, which needs the majority. */
 const PEER_HANDOVER_MS = 15_000;
-const NO_COUNTS = { waiting: 0, outgoing: 0, deadLetters: 0, dropped: 0, exceptions: 0 };
+const NO_COUNTS = {
+  waiting: 0,
+  outgoing: 0,
+  deadLetters: 0,
+  dropped: 0,
+  ignored: 0,
+  exceptions: 0,
+};
 
 const DEACTIVATIONS = {
   handedOver: 'has handed the actors over',

@@ -17,7 +17,7 @@ import {
 import { activeStatesOf, snapshotOf } from '../../../runtime/xstate/snapshots.js';
 import type { SystemActor } from '../define.js';
 import { memberOf } from '../messaging/addresses.js';
-import { peer } from '../messaging/peers.js';
+import { peer, peerData } from '../messaging/peers.js';
 import { DeclaredWork } from '../storage/declared-work.js';
 import {
   type ActorRecord,
@@ -333,5 +333,5 @@ function otherVersion({ version }: ActorRecord): Misfit {
 /** Stands for `self` in the functions that only compute a value, such as `keyOf(self)`. */
 function selfOf(name: Address, server = ''): object {
   const hidden = { id: { value: name }, sessionId: { value: name }, system: { value: SYSTEM } };
-  return Object.defineProperties({ $peer: name + server }, hidden);
+  return Object.defineProperties(peerData(name + server), hidden);
 }

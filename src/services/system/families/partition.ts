@@ -413,7 +413,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
   }
 
-  #create({ to: name, event, mayCreate }: Delivery): MachineInstance | Rejection {
+  #create({ to: name, event, mayCreate, caller }: Delivery): MachineInstance | Rejection {
     const { membersMax = MEMBERS_MAX } = this.spec;
     const absent = (code: ErrorCode, problem: string): Rejection => {
       return { reason: 'absent', error: new ConclaveError(code, problem) };
@@ -421,7 +421,10 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (!this.#owns(name)) {
       return absent('USAGE', `'${name}' is not the address of a member of '${this.context.name}'`);
     }
-    if (!mayCreate) return absent('NOT_FOUND', `'${name}' does not exist`);
+    if (!mayCreate) {
+      const rule = ', and only a call or a message to member(family, key) creates a member';
+      return absent('NOT_FOUND', `'${name}' does not exist${caller === undefined ? rule : ''}`);
+    }
     if (!this.host.addMember(membersMax)) {
       const problem = `cannot create '${name}', because its family has ${membersMax} members`;
       return absent('LIMIT', `${problem}; remove finished members, or raise membersMax`);

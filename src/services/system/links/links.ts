@@ -14,6 +14,7 @@
  * the whole system stops new work at its sources instead: calls and timers.
  */
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { limit } from '../../../../machines/limits.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { APPLICATION, serverOf, withoutServer } from '../messaging/addresses.js';
@@ -175,8 +176,7 @@ export class Links {
     const { reason, error = poison } =
       (poison ? undefined : driver.deliver(message, options)) ?? {};
     if (reason === 'down') return false;
-    const isIgnored = reason === 'finished' && (message.flags & DELAYED) === 0;
-    if (error === undefined || isIgnored) return true;
+    if (error === undefined) return true;
     const mayCreate = options.mayCreate && !driver.exists(endsOf(message).to);
     this.letters.add(message, error, { mayCreate });
     return true;
@@ -189,6 +189,7 @@ export class Links {
     own[OWN_CELLS.held] = this.held.count;
     own[OWN_CELLS.deadLetters] = this.letters.count;
     const bytes = totals.bytes + this.held.bytes + this.letters.bytes;
+    assert(totals.messages >= 0 && bytes >= 0, 'the counts of a backlog are not negative');
     const change = Math.floor(bytes / BACKLOG_UNIT_BYTES) - (own[OWN_CELLS.backlog] as number);
     if (change === 0) return;
     (own[OWN_CELLS.backlog] as number) += change;

@@ -39,7 +39,7 @@ function decode(
   const message = decodeMessage(addressed.payload);
   if (message === undefined) return undefined;
   const { kind, event, isStrict } = message;
-  const { mayCreate } = link ?? message;
+  const mayCreate = message.mayCreate && link?.mayCreate !== false;
   const route = routeOf(addressed.payload);
   const from = senderAddress(addressed, route);
   const to = route?.to ?? addressed.to;

@@ -49,7 +49,7 @@ const KINDS = [
   'remove',
 ] as const;
 
-/** The options of a call are the high bits of its kind. */
+/** The `MessageOptions` are the high bits of the kind. */
 const STRICT = 0x40;
 const NO_CREATION = 0x80;
 const HAS_HEADER = 0x20;

@@ -18,6 +18,11 @@ export interface Peer {
    * A plain exchange on one server stays plain, although `self` always includes the server.
    */
   $namesServer?: true;
+  /**
+   * False if a message to this reference must not create its member. Only a member's reference has
+   * the field. A reference that release 0.10.0 or earlier has stored lacks it, and may create.
+   */
+  readonly $mayCreate?: false;
 }
 
 interface Received extends EventObject {
@@ -26,7 +31,8 @@ interface Received extends EventObject {
 
 /**
  * Returns a target for `sendTo`: the actor with this name, `NAME@SERVER`, or a `senderOf` result.
- * With the receiver's machine as its type argument, TypeScript checks the event.
+ * With the receiver's machine as its type argument, TypeScript checks the event. Unlike `member`,
+ * it never creates a member.
  *
  * @example
  * const prepare = sendTo(peer('a'), { type: 'prepare' });
@@ -37,14 +43,28 @@ export function peer(name: string): unknown {
   if (typeof name !== 'string') {
     throw usage(`peer() needs the name of an actor, but got a value of type ${typeof name}`);
   }
-  const data: Peer = name.includes('@') ? { $peer: name, $namesServer: true } : { $peer: name };
+  return targetOf(peerData(name));
+}
+
+/** Returns the stored fields of a reference that never creates a member, such as `self`. */
+export function peerData(address: Address): Peer {
+  return memberOf(address) ? { $peer: address, $mayCreate: false } : { $peer: address };
+}
+
+/** Returns a target for `sendTo`. If the address is that of an absent member, it creates it. */
+export function creatingPeer(address: Address): AnyActorRef {
+  return targetOf({ $peer: address });
+}
+
+function targetOf(data: Peer): AnyActorRef {
+  if (data.$peer.includes('@')) data.$namesServer = true;
   // The method is not enumerable, so an event or a stored context can hold the reference.
-  return Object.defineProperty(data, 'send', REFUSED_SEND);
+  return Object.defineProperty(data, 'send', REFUSED_SEND) as never;
 }
 
 /**
  * Returns a target for `sendTo`: the member with this key, in the family `NAME` or `NAME@SERVER`.
- * The first message to a key creates its member.
+ * A message to this target creates the member if the key has none.
  *
  * @example
  * const pay = sendTo(({ event }) => member('order', event.id), { type: 'pay' });
@@ -52,7 +72,7 @@ export function peer(name: string): unknown {
 export function member(family: string, key: string): AnyActorRef;
 export function member<M extends AnyStateMachine>(family: string, key: string): ActorRefFrom<M>;
 export function member(family: string, key: string): unknown {
-  return peer(memberAddress(family, key));
+  return creatingPeer(memberAddress(family, key));
 }
 
 /**
@@ -97,7 +117,7 @@ export function senderOf(event: EventObject): string {
 }
 
 /**
- * A target for `sendTo`: the sender of the current event.
+ * A target for `sendTo`: the sender of the current event. A reply never creates a member.
  *
  * @example
  * const reply = sendTo(sender, { type: 'pong' });

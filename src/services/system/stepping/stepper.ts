@@ -27,7 +27,7 @@ import {
   RESTORED,
   STORED_MESSAGE_BYTES_MAX,
 } from '../messaging/messages.js';
-import { nameOfPeer, type Peer, peer, withSender } from '../messaging/peers.js';
+import { nameOfPeer, type Peer, peer, peerData, withSender } from '../messaging/peers.js';
 import { receiverOf } from '../messaging/receivers.js';
 import { policyOf } from '../promise-options.js';
 import { listOfFields } from '../storage/initial-fields.js';
@@ -144,6 +144,13 @@ interface Checkpoint extends Omit<StepperState, 'timers'> {
   readonly timers: number;
 }
 
+/** The receiver of a message that leaves the machine. */
+interface Receiver extends Pick<Timer, 'mayCreate'> {
+  readonly to: Address;
+}
+
+const WITHOUT_CREATION = { isStrict: false, mayCreate: false };
+
 /** The resolved parameters of `raise`, `sendTo` and `emit`. */
 interface SendParams {
   readonly event: AnyEventObject;
@@ -252,11 +259,12 @@ export class MachineStepper {
   }
 
   /** Performs a delayed `sendTo`, or starts the next attempt. The machine takes no step. */
-  sendDelayed({ event, to, invoke, attempt }: Timer): Step {
+  sendDelayed(timer: Timer): Step {
+    const { event, invoke, attempt } = timer;
     return this.#run(() => {
       if (attempt === 'next') this.#startAttempt(this.invokeWithId(invoke) as Invoke);
       else if (invoke !== undefined) this.#sendToInvoke(invoke, { event });
-      else this.#send(to as Address, event);
+      else this.#send(timer as Receiver, event);
     });
   }
 
@@ -319,7 +327,9 @@ export class MachineStepper {
     const address = nameOfPeer(self);
     visitObjects(value, (object) => {
       if (nameOfPeer(object) !== address || 'send' in object || Object.isFrozen(object)) return;
-      Object.defineProperties(object, Object.getOwnPropertyDescriptors(self));
+      // The copy may be a result of `member`, which must still create the member when passed on.
+      const { $mayCreate: _, ...members } = Object.getOwnPropertyDescriptors(self);
+      Object.defineProperties(object, members);
     });
   }
 
@@ -478,11 +488,13 @@ export class MachineStepper {
       this.#deferredEvents.push(event);
     } else if (nameOfPeer(target) !== undefined) {
       const to = receiverOf(target as Peer, host.names, name);
-      if (params.delay === undefined) this.#send(to, event);
+      const receiver: Receiver =
+        (target as Peer).$mayCreate === false ? { to, mayCreate: false } : { to };
+      if (params.delay === undefined) this.#send(receiver, event);
       else {
         // This reports a bad value now, and not when the timer fires.
-        this.#encode(to, event);
-        this.#delay(params, { to });
+        this.#encode(receiver, event);
+        this.#delay(params, receiver);
       }
     } else {
       const id = typeof target === 'string' ? target : (target as Partial<Actor>).id;
@@ -497,13 +509,15 @@ export class MachineStepper {
     }
   }
 
-  #send(to: Address, event: AnyEventObject): void {
-    this.#effects?.push({ type: 'send', to, event, payload: this.#encode(to, event) });
+  #send(receiver: Receiver, event: AnyEventObject): void {
+    const payload = this.#encode(receiver, event);
+    this.#effects?.push({ type: 'send', to: receiver.to, event, payload });
   }
 
-  #encode(to: Address, event: AnyEventObject): Uint8Array {
+  #encode({ to, mayCreate }: Receiver, event: AnyEventObject): Uint8Array {
     const { host, name } = this.#options;
-    const payload = encodeMessage('event', event, undefined, host.cluster);
+    const options = mayCreate === false ? WITHOUT_CREATION : undefined;
+    const payload = encodeMessage('event', event, options, host.cluster);
     if (payload.length > STORED_MESSAGE_BYTES_MAX && mayBeReliable(host.names, name, to)) {
       const problem = `the event '${event.type}' exceeds ${STORED_MESSAGE_BYTES_MAX / 2 ** 20} MiB`;
       throw usage(
@@ -525,7 +539,10 @@ export class MachineStepper {
   }
 
   /** Sets a timer for the event. Returns false if the event has no delay. */
-  #delay({ event, id, delay }: SendParams, receiver: Pick<Timer, 'to' | 'invoke'>): boolean {
+  #delay(
+    { event, id, delay }: SendParams,
+    receiver: Pick<Timer, 'to' | 'invoke' | 'mayCreate'>,
+  ): boolean {
     const isAfter = id === event.type && id.startsWith('xstate.after.');
     if (delay === undefined && !isAfter) return false;
     const delayMicros = delayMicrosOf(event.type, delay);
@@ -685,8 +702,8 @@ export class MachineStepper {
       _sendInspectionEvent: (inspection: Inspection) => this.#inspect(inspection),
     };
     const external = this.#refusing('self.subscribe(), self.on() or self.stop()');
-    // An event or a record keeps only the enumerable field, so `self` arrives there as a peer.
-    const self = { $peer: name + host.names.server };
+    // An event or a record keeps only the enumerable fields, so `self` arrives there as a peer.
+    const self = peerData(name + host.names.server);
     const members = {
       id: name,
       sessionId: name,

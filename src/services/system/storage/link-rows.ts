@@ -44,7 +44,7 @@ export interface KeptMessage extends LinkMessage {
 export interface Letter extends KeptMessage {
   readonly error: Failure;
   readonly createdMs: number;
-  /** The message never had a member to go to, so a retry may create one. */
+  /** The message never had a member to go to, so a retry may create one if the message may. */
   readonly mayCreate: boolean;
 }
 

@@ -55,6 +55,8 @@ export interface Timer {
   readonly id: string | undefined;
   /** The receiver of a `sendTo`, which may be the actor itself. */
   readonly to: Address | undefined;
+  /** False if the message must not create its member; see `Peer.$mayCreate`. */
+  readonly mayCreate?: false;
   /** As in XState, only the latest timer with an id can be cancelled. */
   isCancellable: boolean;
   /** The id of the invoke that receives the event, instead of `to`. */

@@ -4,7 +4,11 @@ import { randomUUID } from 'node:crypto';
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import type { MailboxWatcher, PortContext, ThreadContext } from '../../../runtime/host/binding.js';
 import { processClock } from '../../../runtime/host/clock.js';
-import { OVERFLOW_EVENT, STEP_FAILED_EVENT } from '../../../runtime/host/control-protocol.js';
+import {
+  IGNORED_MESSAGE_EVENT,
+  OVERFLOW_EVENT,
+  STEP_FAILED_EVENT,
+} from '../../../runtime/host/control-protocol.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import { type SupervisionPolicy, Supervisor } from '../../../runtime/host/supervision.js';
 import type { PinnedCode } from '../../../runtime/loader/pinned.js';
@@ -197,6 +201,20 @@ export function threadHost(
       return at < reportedInvokes.length && Atomics.exchange(reportedInvokes, at, 1) === 0;
     },
     reportDrop: (message) => report('warn', OVERFLOW_EVENT, message, { count: 1 }),
+    reportIgnored: ignoredReporter(context, addCount),
+  };
+}
+
+function ignoredReporter(
+  context: PortContext,
+  addCount: Required<MachineHost>['addCount'],
+): Required<MachineHost>['reportIgnored'] {
+  // These have a limit of their own, so that they cannot hide an exception.
+  const report = boundedReports(context);
+  return ({ from: sender, to: receiver, event: { type } }) => {
+    addCount(ACTOR_COUNTERS.ignored, 1);
+    const message = `ignored '${type}' from '${sender}', because '${receiver}' is in a final state`;
+    report('warn', IGNORED_MESSAGE_EVENT, message, { sender, receiver, type, count: 1 });
   };
 }
 

@@ -10,6 +10,7 @@ import { StateLoader } from '../../../services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../../services/system/families/partition.js';
 import { loadMembers } from '../../../services/system/families/stored-members.js';
 import type { ActorQueries, MemberQueries, PartitionHost } from '../../../services/system/host.js';
+import { CREATION } from '../../../services/system/instance.js';
 import {
   type LinkHost,
   type LinkMemory,
@@ -39,6 +40,8 @@ const PROMISE_MICROS = 3000;
 interface Slot {
   readonly memory: LinkMemory;
   members: number;
+  /** The member that the driver has just created, until the step of its first note. */
+  created?: Address | undefined;
   current?: WatchedIncarnation;
   queries?: ActorQueries & Partial<MemberQueries>;
 }
@@ -164,6 +167,7 @@ export class Drivers {
     const before = from as AnyMachineSnapshot | undefined;
     const after = (to as AnyMachineSnapshot).context.count;
     current.add({ type: 'counted', instance, before: before?.context.count, after });
+    slot.created = event === CREATION ? instance : undefined;
     if (!('next' in event)) return;
     const note = event as Note;
     const isIgnored = before?.status === 'done';
@@ -213,7 +217,11 @@ export class Drivers {
         slot.queries = queries;
       },
       // No observer sees the step that sends a delayed note.
-      run: (instance, run) => {
+      run: (instance, run, event) => {
+        if (slot.created === instance && (event as Note | undefined)?.mayCreate === false) {
+          sim.violate('links.once', `a note to peer('${instance}') has created that member`);
+        }
+        slot.created = undefined;
         const step = run();
         for (const effect of step[1]) {
           if (effect.type === 'send')

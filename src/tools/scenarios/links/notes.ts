@@ -2,7 +2,7 @@
 import { createMachine, enqueueActions, fromPromise } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import { memberAddress } from '../../../services/system/messaging/addresses.js';
-import { peer } from '../../../services/system/messaging/peers.js';
+import { creatingPeer, peer } from '../../../services/system/messaging/peers.js';
 
 export const FAMILY = 'box';
 /** These members never finish, and the operator never removes them. */
@@ -28,6 +28,8 @@ export interface Note {
   /** It is unique in a run. */
   readonly id: number;
   readonly to: Address;
+  /** True for a note that is sent as with `member(family, key)`, and not with `peer`. */
+  readonly mayCreate: boolean;
   /** The delay of the `sendTo`, or 0. */
   readonly delayMs: number;
   /** The receiver sends these notes. */
@@ -54,7 +56,8 @@ export function noteMachine(isBroken: () => boolean) {
     if (event.type === 'throw') check();
     if (event.type !== 'pass') enqueue.assign({ count: context.count + 1 });
     for (const note of event.next) {
-      enqueue.sendTo(peer(note.to), note, note.delayMs > 0 ? { delay: note.delayMs } : {});
+      const target = note.mayCreate ? creatingPeer(note.to) : peer(note.to);
+      enqueue.sendTo(target, note, note.delayMs > 0 ? { delay: note.delayMs } : {});
     }
   });
   return createMachine({

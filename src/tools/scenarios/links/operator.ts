@@ -75,7 +75,7 @@ export class Operator {
     const ids = `${next[0]?.id} to ${this.#lastId}`;
     if (!this.#sim.allowsOperation('notes', APPLICATION, `has '${to}' start the notes ${ids}`))
       return;
-    const note: Note = { type: 'count', id: 0, to, delayMs: 0, next };
+    const note: Note = { type: 'count', id: 0, to, mayCreate: true, delayMs: 0, next };
     this.#call(to, encodeMessage('awaited', note));
   }
 
@@ -90,7 +90,9 @@ export class Operator {
       const [rare = 'count'] = this.#rarities.find(([, count]) => random.bernoulli(1, count)) ?? [];
       const type = rare === 'finish' && !TRANSIENT_MEMBERS.includes(to) ? 'count' : rare;
       const delayMs = random.bernoulli(1, 10) ? random.uniform(1, 500) : 0;
-      return { type, id: ++this.#lastId, to, delayMs, next: this.#notesFrom(to, hops - 1) };
+      const mayCreate = !TRANSIENT_MEMBERS.includes(to) || random.bernoulli(2, 3);
+      const id = ++this.#lastId;
+      return { type, id, to, mayCreate, delayMs, next: this.#notesFrom(to, hops - 1) };
     });
   }
 

@@ -3,7 +3,7 @@ import { createMachine, enqueueActions, fromCallback, fromPromise, sendTo } from
 import type { Address } from '../../../../actors/ports.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { memberAddress, threadNames } from '../../../services/system/messaging/addresses.js';
-import { peer, sender } from '../../../services/system/messaging/peers.js';
+import { creatingPeer, sender } from '../../../services/system/messaging/peers.js';
 import { readRecord } from '../../../services/system/storage/records.js';
 
 export const ACCOUNTS = ['bank', ...[...'abce'].map((key) => memberAddress('account', key))];
@@ -46,7 +46,8 @@ const book = enqueueActions<Account, BankEvent, undefined>(({ context, event, en
   enqueue.emit(statement as never);
   enqueue.sendTo('feed', statement);
   if (type === 'credit') return;
-  enqueue.sendTo(peer(to), { ...event, type: 'credit' }, delayMs > 0 ? { delay: delayMs } : {});
+  const options = delayMs > 0 ? { delay: delayMs } : {};
+  enqueue.sendTo(creatingPeer(to), { ...event, type: 'credit' }, options);
   if (wantsReply) enqueue.sendTo(sender, statement);
 });
 

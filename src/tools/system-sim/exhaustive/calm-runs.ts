@@ -152,7 +152,8 @@ export class CalmRuns {
     }
     const actor = actors[message.to] as CalmActor;
     const { isAbsent } = actor.local;
-    if (actor.isDown || (isAbsent && roster.isFull(message.to, actors))) return true;
+    if (actor.isDown) return true;
+    if (isAbsent && (!message.mayCreate || roster.isFull(message.to, actors))) return true;
     return (!isAbsent || this.#step(actor, START)) && this.#step(actor, message);
   }
 

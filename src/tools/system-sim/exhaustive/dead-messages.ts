@@ -57,8 +57,7 @@ export class DeadMessages {
   }
 
   #isIdle(local: Local, message: Message): boolean {
-    // Any message creates an absent member.
-    if (local.isAbsent) return false;
+    if (local.isAbsent) return !message.mayCreate;
     return this.#steps.take(local, message).every(({ result }) => {
       return changesNothing(result, local) && result.sends.length + result.calls.length === 0;
     });

@@ -37,6 +37,8 @@ export interface Exploration {
   isIdle: boolean;
   /** The types of the events that were sent or raised. */
   sent: readonly string[];
+  /** The messages that have reached a finished actor or member; see `FACTS.ignored`. */
+  ignored: readonly string[];
   /** The number of candidates that have not failed in the simulator. */
   unconfirmed: number;
   /** Whether `eventually` was tried from each visited state. Undefined if it was not tried. */
@@ -69,6 +71,7 @@ export const NOTHING_EXPLORED: Readonly<Exploration> = {
   hasLongJump: false,
   isIdle: false,
   sent: [],
+  ignored: [],
   unconfirmed: 0,
   triedRecovery: undefined,
   reached: [],

@@ -318,6 +318,7 @@ class Explorer implements SearchListener {
       hasLongJump: result.hasLongJump || this.#search.hasLongJump,
       isIdle: coverage.isIdle,
       sent: coverage.sent,
+      ignored: [...new Set([...result.ignored, ...coverage.ignored])],
     });
   }
 }

@@ -14,6 +14,8 @@ export interface Message {
   readonly link: LinkRules;
   readonly linkKind: LinkKind;
   readonly payload: Uint8Array;
+  /** False if the message must not create its member. */
+  readonly mayCreate: boolean;
 }
 
 type Messages = readonly Message[];

@@ -330,8 +330,13 @@ export class LocalSteps {
       return event === undefined ? stepper.sendDelayed(timer)[1] : step(event);
     };
     switch (input.kind) {
-      case 'message':
-        return step(withSender(eventOf(input.payload), names[input.from] as string));
+      case 'message': {
+        const event = eventOf(input.payload);
+        if (stepper.snapshot.status === 'done') {
+          this.#attempt.coverage.noteIgnored(names[actor] as string, event.type);
+        }
+        return step(withSender(event, names[input.from] as string));
+      }
       case 'request': {
         const onRead = (): unknown => this.senderReaders.add(input.id);
         return step(withWatchedSender(eventOf(input.payload), input.sender, onRead));
@@ -360,12 +365,13 @@ export class LocalSteps {
       const to = effect.type === 'send' ? roster.numberOf(effect.to) : -1;
       if (effect.type !== 'send' || to < 0) continue;
       const { payload } = effect;
-      const key = `${actor} ${to} ${this.#attempt.keyOf(eventOf(payload), 'a message')}`;
+      const { event, mayCreate } = decodeMessage(payload) as SystemMessage;
+      const key = `${actor} ${to} ${mayCreate} ${this.#attempt.keyOf(event, 'a message')}`;
       const create = (id: number): Message => {
         this.#attempt.hold(key);
         const link = rules.link(actor, to);
         const linkKind = linkKindOf(link, model);
-        return { kind: 'message', id, from: actor, to, link, linkKind, payload };
+        return { kind: 'message', id, from: actor, to, link, linkKind, payload, mayCreate };
       };
       sends.push(this.#messages.of(key, create));
     }
@@ -406,10 +412,11 @@ export class LocalSteps {
   }
 
   #keyOf(actor: number, { snapshot, timers, invokes }: StepperState): string {
-    const pending = Array.from(timers.values(), ({ event, id, to, invoke, isCancellable }) => {
+    const pending = Array.from(timers.values(), (timer) => {
+      const { event, id, to, invoke, isCancellable, mayCreate = true } = timer;
       // Each delay of a state has one constant event.
       const isAfter = id === event.type && id.startsWith('xstate.after.');
-      return [isAfter || event, id, to, invoke, isCancellable];
+      return [isAfter || event, id, to, invoke, isCancellable, mayCreate];
     });
     const data = [dataOf(snapshot), pending, [...invokes.keys()]];
     return `${actor}${this.#attempt.keyOf(data, `the state of '${this.#attempt.names[actor]}'`)}`;

@@ -35,7 +35,7 @@ export interface Move {
   readonly node: Node | undefined;
   /** The first step of the member, if the move creates it. */
   readonly creation?: Sampled<Outcome> | undefined;
-  /** The move refuses a message to an absent member. Only a full family allows that. */
+  /** The move refuses a message that would create its member. Only a full family allows that. */
   readonly isRefusal?: boolean;
   /** For a family's crash: whether the move needs a member that keeps a deadline, or none. */
   readonly needsDeadline?: boolean;
@@ -158,18 +158,19 @@ export class Moves {
     const { attempt, nodes } = this.#parts;
     // A message to a stored member waits for its start.
     if (node.isStored) return;
-    const mayRefuse =
-      node.local.isAbsent && attempt.specs[node.local.actor]?.membersMax !== undefined;
+    const { isAbsent } = node.local;
+    const mayBeFull = isAbsent && attempt.specs[node.local.actor]?.membersMax !== undefined;
     for (const { message, without, withCopy } of arrivalsIn(node.inbox)) {
       const { link, linkKind, to: actor } = message;
       const action = { kind: 'deliver', message, isKept: false } as const;
+      const hasReceiver = !node.isDown && (!isAbsent || message.mayCreate);
       // The actor misses the message. With `loss`, that is a loss (reduction 1). A reliable message
-      // waits for an actor that is down, and becomes a dead letter in a full family.
-      if ((node.isDown ? !link.isReliable : mayRefuse) && !link.loses) {
+      // waits for an actor that is down. It becomes a dead letter if its member is not created.
+      if ((node.isDown ? !link.isReliable : !hasReceiver || mayBeFull) && !link.loses) {
         const after = nodes.of({ ...node, inbox: without });
-        yield { actor, action, node: after, sends: [], isRefusal: !node.isDown };
+        yield { actor, action, node: after, sends: [], isRefusal: hasReceiver };
       }
-      if (node.isDown) continue;
+      if (!hasReceiver) continue;
       if (!linkKind.keepsDelivered) yield* this.#take({ ...node, inbox: without }, message, action);
       if (!link.duplicates) continue;
       const kept = withCopy === node.inbox ? node : { ...node, inbox: withCopy };

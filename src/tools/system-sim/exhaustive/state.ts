@@ -35,10 +35,11 @@
  * On threads, an attempt and its timeout start only after the step's sync, and after the wait for
  * `concurrency`. The model has no such limit. Instead, a timeout holds back no other timer.
  *
- * A message or a request to an absent member creates it in the same move, as in `Partition`. With
- * `membersMax`, the transition counts the members, and allows either that move or a refusal. No
- * check sees a dead letter, so the refusal only removes the message. With `expireAfterMs`, a
- * finished member has one timer, which removes it. A crash does not reset it.
+ * A request, or a message to `member(family, key)`, creates an absent member in the same move, as
+ * in `Partition`. With `membersMax`, the transition counts the members, and allows either that move
+ * or a refusal. Any other message to an absent member is always refused. No check sees a dead
+ * letter, so a refusal only removes the message. With `expireAfterMs`, a finished member has one
+ * timer, which removes it. A crash does not reset it.
  *
  * A crash or a restart is a move of the family, and changes all members (`family-crashes.ts`).
  * After a restart, each stored member starts in a move of its own. The members' timers and starts

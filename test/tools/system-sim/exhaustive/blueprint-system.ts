@@ -1,7 +1,8 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 /** Builds the XState machines and the system of a blueprint. */
 import type { SystemCheck, SystemDefinition } from '../../../../src/services/system/define.js';
-import { defineSystem, peer, sender } from '../../../../src/services/system/index.js';
+import { defineSystem, sender } from '../../../../src/services/system/index.js';
+import { creatingPeer } from '../../../../src/services/system/messaging/peers.js';
 import { NONE, x } from '../runs.js';
 import {
   type ActorPlan,
@@ -204,5 +205,5 @@ function operationAction(operation: Rule['operation']): unknown {
 }
 
 function sendAction({ to, type }: SendPlan, style: Style, options?: object): unknown {
-  return x.sendTo(to === 'sender' ? sender : peer(style.addressOf(to)), { type }, options);
+  return x.sendTo(to === 'sender' ? sender : creatingPeer(style.addressOf(to)), { type }, options);
 }

@@ -60,6 +60,13 @@ test('exhaustive: a finding that the seeds miss fails the command, and its path 
   t.match(await sim('--path', 'm0.1.7'), { code: 2, stderr: /does not fit.*without --path/ });
 });
 
+repeatTest('exhaustive: a pass warns of an ignored message that the seeds miss', async (t) => {
+  const source = race('').replace('c: {}, d', "c: { type: 'final' }, d");
+  const { sim, json } = simOf(t, source);
+  t.same((await json('--seeds', '1..20')).warnings, []);
+  t.match(await sim('--exhaustive'), { code: 0, stderr: /had finished: 'b' to 'a'/ });
+});
+
 repeatTest("exhaustive: the playground's search on each save runs only the seeds", async (t) => {
   const { file } = simOf(t, race("invariant: ({ a }) => !a.matches('c') || 'c won'"));
   const search = new BackgroundSearch(file, { note() {} } as unknown as Output);

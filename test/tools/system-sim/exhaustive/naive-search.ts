@@ -26,6 +26,8 @@ const QUEUE_MAX = 4;
 const DAY_TICKS = 6;
 /** The sender of each request. It ignores the replies. */
 const APPLICATION = 'application';
+/** This ends the type of a reply to a member. Such a message does not create its receiver. */
+const REPLY = ' (reply)';
 
 interface NaiveTimer {
   readonly ticks: number;
@@ -440,8 +442,9 @@ class NaiveRules {
   }
 
   #receive(world: World, name: string, type: string, from: string): void {
-    if (actorIn(world, name).state < 0 && !this.#create(world, name)) return;
-    this.#apply(world, name, this.#stateOf(world, name).on?.[type], from);
+    const isAbsent = actorIn(world, name).state < 0;
+    if (isAbsent && (type.endsWith(REPLY) || !this.#create(world, name))) return;
+    this.#apply(world, name, this.#stateOf(world, name).on?.[type.replace(REPLY, '')], from);
   }
 
   /** Returns false if the member does not get to handle the message that creates it. */
@@ -475,7 +478,9 @@ class NaiveRules {
     if (rule.stamps) actor.isOld = false;
     if (operation) operate(world, actor, operation);
     for (const { to, type } of sends) {
-      this.#send(world, name, { to: to === 'sender' ? sender : to, type });
+      const isToMember = this.#names.includes(sender) && this.#planOf(sender).isMember;
+      const reply = { to: sender, type: isToMember ? type + REPLY : type };
+      this.#send(world, name, to === 'sender' ? reply : { to, type });
     }
     if (increments) actor.count = Math.min(COUNT_MAX, actor.count + 1);
     if (cancels || delayed) actor.timers = actor.timers.filter(({ send }) => send === undefined);
