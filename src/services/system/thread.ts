@@ -16,6 +16,7 @@ import { versionIn } from '../../runtime/router/thread-directory.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep, unixMs } from '../../runtime/support/timers.js';
 import { clusterHost } from './cluster/driver-host.js';
+import { clusterUnixMs } from './cluster/tenure.js';
 import { type JoinedDriver, joinServer } from './cluster/thread-link.js';
 import type { SystemDefinition } from './define.js';
 import { filledFieldsWarning } from './deploys/added-fields.js';
@@ -84,8 +85,13 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   // A cluster has checked all states against this version, but may not have migrated all.
   const isDeploy = input.isReplicated || Atomics.load(input.deploy.isStored, 0) === 0;
   const cluster = { clusterVersion: () => versionIn(input.versionCell) };
-  const loader = new StateLoader(spec, { isDeploy, server: input.server, unixMs, cluster });
   let joined: JoinedDriver | undefined;
+  const loader = new StateLoader(spec, {
+    isDeploy,
+    server: input.server,
+    unixMs: () => (joined ? clusterUnixMs(joined.link.loop, joined.link.cells) : unixMs()),
+    cluster,
+  });
   const stateOf: StateSource = async (records, takeChannel) => {
     if (!input.isReplicated) return { records, isChecked: false };
     joined = await joinServer(await takeChannel());

@@ -180,6 +180,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'leased invokes',
     'Invokes end with the lease, and two servers run callbacks only during a freeze.',
   ],
+  'system.time': ["majority's time", "Timers follow the majority's time, not a wrong clock."],
   'system.handover': ['planned handover', 'A planned handover starts no promise, and aborts none.'],
 
   // Liveness of Raft.

@@ -12,7 +12,7 @@ import type { SystemActor } from '../define.js';
 import { FATAL_STEP, type MachineHost, type RunningInvoke, type TablePort } from '../host.js';
 import { invokesPromise } from '../promise-options.js';
 import { withoutPlace } from '../storage/rows.js';
-import { TENURE_CELLS } from './tenure.js';
+import { clusterUnixMs, TENURE_CELLS } from './tenure.js';
 
 /** The connection of an incarnation to the thread that runs the server. */
 export interface DriverLink {
@@ -41,6 +41,7 @@ export function clusterHost<Host extends MachineHost>(
   return {
     ...host,
     ...(spec.persist && { table: tablePort(link) }),
+    unixMs: () => clusterUnixMs(link.loop, cells),
     isClosing: () => invokes.isLeaseOver || host.isClosing(),
     isHandingOver: () => cells[TENURE_CELLS.isHandingOver] === 1,
     isOnProbation: () => cells[TENURE_CELLS.isOnProbation] === 1,

@@ -23,7 +23,7 @@ import { ActiveLink, type ActiveServer, type LinkListener } from './calls/active
 import { Relay, type RelayTarget } from './calls/relay.js';
 import { decodeFrame, TRAFFIC } from './calls/stream.js';
 import { type Cancel, randomId, type TableClient } from './table/client.js';
-import type { TableProgress, TableRows, TableState } from './table/protocol.js';
+import type { ControlResult, TableProgress, TableRows, TableState } from './table/protocol.js';
 import {
   type ClusterView,
   isNewer,
@@ -351,7 +351,7 @@ export class ClusterServer {
     this.#wait(LEASE_MS, { type: 'claimLost' }, cancel);
   }
 
-  #beginEpoch(claimed: TableState, claimSentMs: number): void {
+  #beginEpoch(claimed: ControlResult, claimSentMs: number): void {
     const { loop, table, transmit, sharedNumbers } = this.#ports;
     const drivers = this.#drivers;
     assert(drivers !== undefined && this.#epoch === undefined, 'only a standby begins an epoch');

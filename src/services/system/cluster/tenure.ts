@@ -4,6 +4,9 @@
  *
  * The lease lasts for `LEASE_MS` from the moment at which the last accepted commit was sent. A
  * successor's claim follows that commit, so a successor that waits for as long outlasts the lease.
+ *
+ * The results of the claim and of each commit carry the time of the table's log, which follows the
+ * majority of the servers' clocks. The drivers use that time instead of a wrong system clock.
  */
 import { ByteWriter } from '../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../actors/ports.js';
@@ -13,11 +16,13 @@ import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
 import type { Cancel, TableClient } from './table/client.js';
 import {
   ACCEPTED,
+  type ControlResult,
   encodeCommit,
   type Note,
   type TableProgress,
   type TableRows,
   type TableState,
+  unixMsInCommitResult,
   writeSection,
 } from './table/protocol.js';
 
@@ -26,6 +31,8 @@ export const LEASE_MS = 3_000;
 const LEASE_MARGIN_MS = 250;
 /** An idle server renews its lease this often. */
 const HEARTBEAT_MS = 500;
+/** The system clock counts as correct while it differs from the table's time by less than this. */
+const CLOCK_TOLERANCE_MS = 1_000;
 /** A larger write takes several commits. */
 const COMMIT_BYTES_MAX = limit('system.commitBytes', 1024 * 1024, [16, 512]);
 
@@ -38,8 +45,15 @@ export const TENURE_CELLS = {
   isHandingOver: 2,
   /** See `probation.ts`. */
   isOnProbation: 3,
-  length: 4,
+  /** The cluster's Unix time minus `EventLoop.elapsedMs`. */
+  unixOffsetMs: 4,
+  length: 5,
 } as const;
+
+/** The cluster's time, on any thread. It does not jump when the system clock is set. */
+export function clusterUnixMs(loop: EventLoop, cells: Float64Array): number {
+  return Math.floor(loop.elapsedMs() + (cells[TENURE_CELLS.unixOffsetMs] as number));
+}
 
 /** `replaced`: another server has claimed the table. `expired`: the lease has ended. */
 export type TenureEnd = 'replaced' | 'expired';
@@ -48,7 +62,7 @@ export interface TenureParts {
   readonly loop: EventLoop;
   readonly table: TableClient;
   /** The result of the claim, and the time at which the claim was sent. */
-  readonly claimed: TableState;
+  readonly claimed: ControlResult;
   readonly claimSentMs: number;
   sharedNumbers(length: number): Float64Array;
   onEnd(reason: TenureEnd): void;
@@ -84,6 +98,8 @@ export class Tenure {
     this.cells[TENURE_CELLS.leaseEndMs] = claimSentMs + LEASE_MS;
     const waitMs = isQuiet ? 0 : LEASE_MS + LEASE_MARGIN_MS;
     this.cells[TENURE_CELLS.callbacksFromMs] = loop.elapsedMs() + waitMs;
+    this.cells[TENURE_CELLS.unixOffsetMs] = loop.unixMs() - loop.elapsedMs();
+    this.#followTime(claimed.unixMs, claimSentMs);
     this.#timer = loop.every(HEARTBEAT_MS, () => {
       if (this.checkLease() && !this.#isBusy) this.afterCommit(() => {});
     });
@@ -158,6 +174,21 @@ export class Tenure {
     for (const cancel of this.#pending) cancel();
   }
 
+  /** The table stamped a command with `unixMs` at some moment between `sentMs` and now. */
+  #followTime(unixMs: number | undefined, sentMs: number): void {
+    if (unixMs === undefined) return;
+    const { loop } = this.#parts;
+    const nowMs = loop.elapsedMs();
+    const lowest = unixMs - nowMs;
+    const highest = unixMs - sentMs;
+    const own = loop.unixMs() - nowMs;
+    let offset = this.cells[TENURE_CELLS.unixOffsetMs] as number;
+    if (Math.abs(own - lowest) < CLOCK_TOLERANCE_MS) offset = own;
+    // A slow commit gives a low estimate, which must not set the time back.
+    else if (offset < lowest || offset > highest + CLOCK_TOLERANCE_MS) offset = lowest;
+    this.cells[TENURE_CELLS.unixOffsetMs] = offset;
+  }
+
   #schedule(): void {
     if (this.#isBusy || this.#waiting.length === 0) return;
     this.#isBusy = true;
@@ -191,6 +222,7 @@ export class Tenure {
       // The drivers may already have stopped, so a lease that has ended is not renewed.
       if (!this.checkLease()) return;
       this.cells[TENURE_CELLS.leaseEndMs] = sentMs + LEASE_MS;
+      this.#followTime(unixMsInCommitResult(result), sentMs);
       this.progress = { epoch, sequence, holder, version: note?.version ?? this.progress.version };
       if (isLast) done();
       else this.#commit(rest.subarray(bytes.length), undefined, done);

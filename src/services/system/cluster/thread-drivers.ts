@@ -25,7 +25,7 @@ import type { DriverEpoch, Drivers } from './server.js';
 import { checkUnclaimedRows } from './stored-rows.js';
 import type { Cancel } from './table/client.js';
 import { recordsIn } from './table/protocol.js';
-import { TENURE_CELLS } from './tenure.js';
+import { clusterUnixMs, TENURE_CELLS } from './tenure.js';
 import { type DriverStart, type FromDriver, PROCESS_LOOP, VERDICTS } from './thread-link.js';
 
 const POLL_MS = 5;
@@ -183,6 +183,10 @@ export class ThreadDrivers implements Drivers {
     const { network, onEvent } = options;
     const placements = place(definition, options, (driver) => ({
       ...REAL_CLOCK,
+      unixMs: () => {
+        const { tenure } = this.#epoch ?? {};
+        return tenure ? clusterUnixMs(PROCESS_LOOP, tenure.cells) : REAL_CLOCK.unixMs();
+      },
       readStored: async () => {
         const sections = await new Promise<Uint8Array[]>((done) => this.#readRows(driver, done));
         return liveRows(ownerOf(driver), recordsIn(sections));

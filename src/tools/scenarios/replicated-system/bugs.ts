@@ -35,9 +35,9 @@ export const CLUSTER_BUGS: Readonly<Record<string, ClusterBug>> = {
     what: "the table drops a replaced server's commit, but reports it as accepted",
     caughtBy: ['S13', 'S16', 'system.committed'],
     Table: class extends SystemTable {
-      protected override commit(commit: Commit): Uint8Array {
+      protected override commit(commit: Commit): typeof ACCEPTED {
         super.commit(commit);
-        return Uint8Array.of(ACCEPTED);
+        return ACCEPTED;
       }
     },
   },
@@ -77,6 +77,15 @@ export const CLUSTER_BUGS: Readonly<Record<string, ClusterBug>> = {
         Reflect.deleteProperty(tenure, 'afterCommit');
         done();
       };
+    },
+  },
+  // Timers follow the majority's time.
+  'trusts-own-clock': {
+    what: "a driver takes the time from its machine's clock",
+    caughtBy: ['system.time'],
+    link: (link) => {
+      const offsetMs = link.loop.unixMs() - link.loop.elapsedMs();
+      return fixedCell(TENURE_CELLS.unixOffsetMs, offsetMs)(link);
     },
   },
   // Invokes obey the lease and the handover.

@@ -19,14 +19,17 @@ import {
 } from '../../../services/system/cluster/table/protocol.js';
 import { LEASE_MS } from '../../../services/system/cluster/tenure.js';
 import { driverOf, hashOf, ownerOf } from '../../../services/system/messaging/addresses.js';
-import { isSameBytes } from '../../../services/system/storage/records.js';
+import { isSameBytes, readRecord } from '../../../services/system/storage/records.js';
 import { decodeRow, type RowKey } from '../../../services/system/storage/rows.js';
 import type { Simulation } from '../../sim/simulation.js';
+import { EPOCH_MICROS } from '../kv/options.js';
 import { ACCOUNTS, accountIn, NAMES, type Statement } from './bank.js';
 import { type FreezingThread, MILLI } from './threads.js';
 
 /** A timer may be this late. */
 const TIMER_MICROS = 2 * MILLI;
+/** A driver's time may be off by the round trip of a claim, plus the tolerance for its clock. */
+const CLOCK_ERROR_MS_MAX = LEASE_MS + 1_000;
 
 export interface WatchedInvoke {
   readonly server: string;
@@ -176,7 +179,9 @@ export class BankChecker {
   #checkAccounts(driver: Address, values: HashedRows['values']): void {
     const sim = this.#sim;
     for (const name of ACCOUNTS.filter((it) => driverOf(NAMES, it) === driver)) {
-      const account = accountIn(values.get(name));
+      const record = values.get(name);
+      if (record !== undefined) this.#checkTimers(name, record);
+      const account = accountIn(record);
       const { history } = account;
       const lost = this.#historyOf(name).find((id, at) => history[at] !== id);
       this.#stored.set(name, account);
@@ -184,6 +189,17 @@ export class BankChecker {
       else if (new Set(history).size < history.length) {
         sim.violate('system.S15', `'${name}' has booked a transfer twice`);
       }
+    }
+  }
+
+  /** Each stored timer must have started during this run, by the true time. */
+  #checkTimers(account: Address, record: Uint8Array): void {
+    for (const { dueMs, delayMicros } of readRecord(record).timers) {
+      const startMs = (dueMs as number) - (delayMicros + EPOCH_MICROS) / MILLI;
+      const errorMs = Math.max(-startMs, startMs - this.#sim.now / MILLI);
+      if (errorMs <= CLOCK_ERROR_MS_MAX) continue;
+      const problem = `a timer of '${account}' is off by at least ${Math.round(errorMs)} ms`;
+      this.#sim.violate('system.time', problem);
     }
   }
 

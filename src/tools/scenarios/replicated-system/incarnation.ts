@@ -7,7 +7,11 @@ import { LINK_GAP_EVENT } from '../../../runtime/host/control-protocol.js';
 import type { Timer } from '../../../runtime/support/event-loop.js';
 import { clusterHost, type DriverLink } from '../../../services/system/cluster/driver-host.js';
 import { recordsIn } from '../../../services/system/cluster/table/protocol.js';
-import { TENURE_CELLS, type Tenure } from '../../../services/system/cluster/tenure.js';
+import {
+  clusterUnixMs,
+  TENURE_CELLS,
+  type Tenure,
+} from '../../../services/system/cluster/tenure.js';
 import { StateLoader } from '../../../services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../../services/system/families/partition.js';
 import { readMembers } from '../../../services/system/families/stored-members.js';
@@ -82,7 +86,8 @@ export class Incarnation {
     };
     const link = this.#link(context, new HashedRows(name, sections));
     const hostOf = () => clusterHost(this.#host(), SPEC, { ...link, ...bug?.link?.(link) });
-    const loader = new StateLoader(SPEC, { isDeploy: true, unixMs: () => thread.unixMs() });
+    const unixMs = () => clusterUnixMs(thread, link.cells);
+    const loader = new StateLoader(SPEC, { isDeploy: true, unixMs });
     const { definition, ports } = NAMES.actors.has(name)
       ? machineBinding(SPEC, hostOf)
       : partitionBinding(SPEC, hostOf, (records) => readMembers(ownerOf(name), loader, records));

@@ -20,6 +20,7 @@ import { MILLI, Network, SERVERS, TABLE } from './threads.js';
 const SECOND = 1000 * MILLI;
 /** The requests continue for this long after the faults. */
 const LAST_REQUESTS_MICROS = SECOND;
+const CLOCK_ERRORS_MS = [0, 500, -500, 20_000, -20_000, 7_200_000, -7_200_000];
 const NO_TIMEOUT_MS = 3_600_000;
 
 export const replicatedSystem: Scenario = {
@@ -198,6 +199,9 @@ class BankRun {
       'isolate-and-suspect': (...given) => {
         isolate(...given);
         suspect(...given);
+      },
+      'set-clock': ({ main }) => {
+        main.clock.errorMs = this.#random.pick(CLOCK_ERRORS_MS);
       },
       leave,
       deploy: (...given) => {

@@ -46,7 +46,8 @@ export class ServerProcess {
 
   constructor(cluster: Cluster, name: string, version: string) {
     this.name = name;
-    this.main = new FreezingThread(cluster.sim, cluster.random);
+    const clock = cluster.processes.get(name)?.main.clock ?? { errorMs: 0 };
+    this.main = new FreezingThread(cluster.sim, cluster.random, clock);
     this.#cluster = cluster;
     this.#version = version;
     this.#table = cluster.table.clientOf(name, this.main);
@@ -199,7 +200,7 @@ export class ServerProcess {
       server: this.name,
       version: this.#version,
       main: this.main,
-      thread: new FreezingThread(sim, random),
+      thread: new FreezingThread(sim, random, this.main.clock),
     });
     return this.drivers;
   }

@@ -4,6 +4,7 @@ import type { EventLoop } from '../../../runtime/support/event-loop.js';
 import { TableClient } from '../../../services/system/cluster/table/client.js';
 import { SystemTable } from '../../../services/system/cluster/table/table.js';
 import type { Simulation } from '../../sim/simulation.js';
+import { EPOCH_MICROS } from '../kv/options.js';
 import type { ClusterBug } from './bugs.js';
 import type { BankChecker } from './checker.js';
 import { type FreezingThread, type Network, TABLE } from './threads.js';
@@ -74,7 +75,8 @@ export class TableHost {
 
   #apply(server: string, command: Uint8Array): Uint8Array {
     const { sim, checker } = this.#parts;
-    const [result] = this.#replicas.map((it) => it.apply(command, { timeMicros: sim.now }));
+    const time = { timeMicros: sim.now, offsetMicros: EPOCH_MICROS };
+    const [result] = this.#replicas.map((it) => it.apply(command, time));
     checker.onCommand(server, command, result as Uint8Array, () => this.#snapshot());
     return result as Uint8Array;
   }

@@ -10,14 +10,25 @@ export const SERVERS = ['s1', 's2', 's3'];
 /** The name of the table as the end of a link. */
 export const TABLE = 'table';
 
+/** The system clock of one machine. */
+export interface MachineClock {
+  errorMs: number;
+}
+
 export class FreezingThread extends SimThread {
   /** While the thread is frozen: the turns that have become due. */
   #overdue: (() => void)[] | undefined;
   readonly #sim: Simulation;
+  readonly clock: MachineClock;
 
-  constructor(sim: Simulation, random: Prng) {
+  constructor(sim: Simulation, random: Prng, clock: MachineClock) {
     super(sim, { random, roundMicros: 200 });
     this.#sim = sim;
+    this.clock = clock;
+  }
+
+  override unixMs(): number {
+    return super.unixMs() + this.clock.errorMs;
   }
 
   get isFrozen(): boolean {

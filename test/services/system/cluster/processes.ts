@@ -32,6 +32,10 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));`;
 // biome-ignore lint/suspicious/noExplicitAny: the modules have no types.
 type Any = any;
 
+/** Gives all threads of a process a system clock that is wrong by `CLOCK_ERROR_MS`. */
+const WRONG_CLOCK = `const now = Date.now;
+Date.now = () => now() + Number(process.env.CLOCK_ERROR_MS);`;
+
 export class Server {
   readonly name: string;
   readonly child: ChildProcess;
@@ -39,9 +43,12 @@ export class Server {
   readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
   #count = 0;
 
-  constructor(folder: string, options: { readonly name: string }) {
+  constructor(folder: string, options: { readonly name: string; readonly clockErrorMs?: number }) {
+    const { clockErrorMs, ...given } = options;
+    const clock = { CLOCK_ERROR_MS: `${clockErrorMs}`, NODE_OPTIONS: '--require ./clock.cjs' };
+    const env = { ...process.env, ...(clockErrorMs !== undefined && clock) };
     this.name = options.name;
-    this.child = fork(join(folder, 'server.mjs'), [JSON.stringify(options)], { cwd: folder });
+    this.child = fork(join(folder, 'server.mjs'), [JSON.stringify(given)], { cwd: folder, env });
     this.exited = once(this.child, 'exit');
     this.child.on('message', ({ id, result, error }: Any) => {
       const { resolve, reject } = this.#pending.get(id) as PromiseWithResolvers<unknown>;
@@ -95,7 +102,11 @@ export class Server {
 export async function clusterOf(t: Test, modules: Record<string, string>) {
   const files = Object.entries(modules).map(([name, text]) => [`${name}.mjs`, IMPORTS + text]);
   const servers = new Map<string, Server>();
-  const folder = projectWith(t, { ...Object.fromEntries(files), 'server.mjs': PROGRAM });
+  const folder = projectWith(t, {
+    ...Object.fromEntries(files),
+    'server.mjs': PROGRAM,
+    'clock.cjs': WRONG_CLOCK,
+  });
   t.teardown(() => Promise.all([...servers.values()].map((it) => it.kill())));
   const ports = await freePorts(3);
   const addresses = ports.map((port) => `127.0.0.1:${port}`);

@@ -5,12 +5,12 @@ import type { Address } from '../../../../../actors/ports.js';
 import type { EventLoop } from '../../../../runtime/support/event-loop.js';
 import {
   type Control,
+  type ControlResult,
   decodeJson,
   encodeJson,
   PAGE,
   sectionsIn,
   type TableRows,
-  type TableState,
 } from './protocol.js';
 
 /** Ends the wait for a request. A command may still take effect. */
@@ -35,8 +35,8 @@ export class TableClient {
     this.#loop = loop;
   }
 
-  control(control: Control, done: (state: TableState) => void): Cancel {
-    return this.request('plain', encodeJson(control), (it) => done(decodeJson<TableState>(it)));
+  control(control: Control, done: (state: ControlResult) => void): Cancel {
+    return this.request('plain', encodeJson(control), (it) => done(decodeJson<ControlResult>(it)));
   }
 
   /** Reads the rows of one driver, or of all, as they were at one moment after this call. */

@@ -4,6 +4,8 @@
  *
  *     command    CONTROL | a `Control` as JSON
  *                COMMIT | epoch | sequence | 1 if it ends a write | a `Note` as JSON | bytes
+ *     result     of a `Control`: CONTROL | a `ControlResult` as JSON
+ *                of a commit: `ACCEPTED` or `FENCED` | the table's Unix time in milliseconds
  *     write      sections, which one or more commits carry
  *     section    name of a driver | size | per row: length | record of `storage/rows.ts`
  *     page       `PAGE` | the epoch and the sequence of its view, as a text | sections
@@ -51,6 +53,11 @@ export interface TableState extends TableProgress {
   readonly slots: readonly string[];
 }
 
+export interface ControlResult extends TableState {
+  /** The Unix time of the command in the table's log. A leader of 0.10.0 sends no time. */
+  readonly unixMs?: number;
+}
+
 export const EMPTY_STATE: TableState = {
   epoch: 0,
   sequence: 0,
@@ -66,7 +73,7 @@ export const EMPTY_STATE: TableState = {
   slots: [''],
 };
 
-/** Each is idempotent, and has the `TableState` as its result. */
+/** Each is idempotent, and has a `ControlResult`. */
 export type Control =
   /** If all slots are taken, the server gets that of one which is not among `servers`. */
   | { readonly type: 'register'; readonly server: string; readonly servers: readonly string[] }
@@ -102,7 +109,7 @@ export interface PageQuery {
 /** The rows of each driver, in the form of a section without its name and size. */
 export type TableRows = Map<Address, Uint8Array[]>;
 
-export function encodeJson(value: Control | TableState | PageQuery): Uint8Array {
+export function encodeJson(value: Control | ControlResult | PageQuery): Uint8Array {
   return new ByteWriter().u8(CONTROL).text(JSON.stringify(value)).finish();
 }
 
@@ -127,6 +134,15 @@ export function decodeCommit(command: Uint8Array): Commit {
   const text = reader.text();
   const note = text === '' ? undefined : (JSON.parse(text) as Note);
   return { epoch, sequence, isLast, note, bytes: reader.rest() };
+}
+
+export function encodeCommitResult(verdict: number, unixMs: number): Uint8Array {
+  return new ByteWriter(9).u8(verdict).number(unixMs).finishInPlace();
+}
+
+/** See `ControlResult.unixMs`. */
+export function unixMsInCommitResult(result: Uint8Array): number | undefined {
+  return result.length > 1 ? new ByteReader(result.subarray(1)).number() : undefined;
 }
 
 export function writeSection(writer: ByteWriter, driver: Address, rows: Uint8Array): ByteWriter {

@@ -14,6 +14,7 @@ import type {
   ReadContext,
   StateMachine,
 } from '../../../../../actors/rsm/state-machine.js';
+import { unixMicrosAt } from '../../../../../actors/shards/shard-time.js';
 import { limit } from '../../../../../machines/limits.js';
 import { keyBytesOf } from '../../storage/rows.js';
 import {
@@ -24,6 +25,7 @@ import {
   decodeCommit,
   decodeJson,
   EMPTY_STATE,
+  encodeCommitResult,
   encodeJson,
   encodeSection,
   FENCED,
@@ -41,7 +43,6 @@ const SECTION_BYTES = limit('system.sectionBytes', 1024 * 1024, [1, 512]);
 const SHORT_RECORD_BYTES = 128;
 /** A reader that asks for no page for this long loses its view. */
 const READER_MICROS = 30_000_000;
-const RESULTS = { accepted: Uint8Array.of(ACCEPTED), fenced: Uint8Array.of(FENCED) };
 
 type StoredRecord = string | Uint8Array;
 
@@ -64,17 +65,19 @@ export class SystemTable implements StateMachine {
   #recordBytes = 0;
   readonly #views = new Map<number, View>();
 
-  apply(command: Uint8Array, { timeMicros }: Pick<ApplyContext, 'timeMicros'>): Uint8Array {
+  apply(command: Uint8Array, time: Pick<ApplyContext, 'timeMicros' | 'offsetMicros'>): Uint8Array {
+    const unixMs = unixMicrosAt(time) / 1000;
     for (const [reader, { sections, usedMicros }] of this.#views) {
-      if (timeMicros - usedMicros < READER_MICROS) continue;
+      if (time.timeMicros - usedMicros < READER_MICROS) continue;
       sections.return();
       this.#views.delete(reader);
     }
-    if (command[0] === COMMIT) return this.commit(decodeCommit(command));
+    if (command[0] === COMMIT)
+      return encodeCommitResult(this.commit(decodeCommit(command)), unixMs);
     const { epoch, holder } = this.#state;
     this.#state = afterControl(this.#state, decodeJson<Control>(command));
     if (this.#state.epoch !== epoch || this.#state.holder !== holder) this.#unfinished = [];
-    return encodeJson(this.#state);
+    return encodeJson({ ...this.#state, unixMs });
   }
 
   read(bytes: Uint8Array, { nowMicros }: Pick<ReadContext, 'nowMicros'>): Uint8Array {
@@ -130,15 +133,21 @@ export class SystemTable implements StateMachine {
   }
 
   /** A sender repeats a commit until it has an answer, and only then sends the next one. */
-  protected commit({ epoch, sequence, isLast, note, bytes }: Commit): Uint8Array {
+  protected commit({
+    epoch,
+    sequence,
+    isLast,
+    note,
+    bytes,
+  }: Commit): typeof ACCEPTED | typeof FENCED {
     const state = this.#state;
-    if (epoch !== state.epoch || state.holder === null) return RESULTS.fenced;
-    if (sequence <= state.sequence) return RESULTS.accepted;
+    if (epoch !== state.epoch || state.holder === null) return FENCED;
+    if (sequence <= state.sequence) return ACCEPTED;
     this.#state = { ...state, ...note, sequence };
     if (!isLast) this.#unfinished.push(new Uint8Array(bytes));
     else if (this.#unfinished.length === 0) this.#write(bytes);
     else this.#write(concatenate([...this.#unfinished.splice(0), bytes]));
-    return RESULTS.accepted;
+    return ACCEPTED;
   }
 
   #write(sections: Uint8Array): void {
