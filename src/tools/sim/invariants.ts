@@ -180,6 +180,10 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'leased invokes',
     'Invokes end with the lease, and two servers run callbacks only during a freeze.',
   ],
+  'system.deploy': [
+    'deploy before start',
+    'The start that gives a version its majority resolves only when that version is active.',
+  ],
   'system.time': ["majority's time", "Timers follow the majority's time, not a wrong clock."],
   'system.handover': ['planned handover', 'A planned handover starts no promise, and aborts none.'],
 

@@ -22,6 +22,7 @@ import type { Command } from './calls/messages.js';
 import { RemoteApplication } from './calls/remote-application.js';
 import { remoteReferences } from './calls/remote-references.js';
 import { ClusterServer } from './server.js';
+import { StartRule } from './start-rule.js';
 import { StorePorts } from './store-ports.js';
 import { checkRows, writeBackup } from './stored-rows.js';
 import type { TableRows, TableState } from './table/protocol.js';
@@ -39,6 +40,13 @@ const NO_COUNTS = {
   dropped: 0,
   ignored: 0,
   exceptions: 0,
+};
+
+const WAITING = {
+  forServer:
+    'waiting for an active server: ' +
+    "no server that runs the recorded version, or a majority's, has taken over",
+  forDeploy: 'waiting for this version to take over, because a majority of the servers may run it',
 };
 
 const DEACTIVATIONS = {
@@ -78,7 +86,7 @@ export class ClusterSystem {
     });
   }
 
-  /** Resolves when this server could take over, and reaches the active one. */
+  /** Resolves when this server could take over, and reaches the active one; see `StartRule`. */
   async start(): Promise<RunningSystem> {
     const { definition, version, options } = this.#parts;
     const store = this.#store;
@@ -96,13 +104,7 @@ export class ClusterSystem {
     await ports.survey();
     if (this.#leaving !== undefined) throw new ConclaveError('CLOSED', 'the start was aborted');
     const server = this.#serve(ports, registered, () => capacity.assert());
-    const isUp = () => server.link.health !== undefined && this.#drivers !== undefined;
-    const isOver = () => isUp() || (this.#failure ?? this.#leaving) !== undefined;
-    while (!(await until(isOver, QUIET_MS))) {
-      const reason = `no server that runs the recorded version, or a majority's, has taken over`;
-      store.replicas.warn('system', `waiting for an active server: ${reason}`);
-    }
-    if (this.#failure !== undefined) throw this.#failure;
+    await this.#untilStarted(new StartRule(server, ports));
     store.onClose({ beforeHandOver: () => this.leave() });
     store.replicas.health.collectors.push({
       collect: (add) => add('system_active', server.role === 'active', { version }),
@@ -114,6 +116,20 @@ export class ClusterSystem {
   leave(): Promise<void> {
     this.#leaving ??= this.#leave(this.#server).finally(() => this.#ports?.close());
     return this.#leaving;
+  }
+
+  async #untilStarted(rule: StartRule): Promise<void> {
+    const isOver = (): boolean => {
+      const outcome = rule.outcome();
+      if (outcome instanceof Error) this.#failure ??= outcome;
+      const isUp = outcome === 'ready' && this.#drivers !== undefined;
+      return isUp || (this.#failure ?? this.#leaving) !== undefined;
+    };
+    while (!(await until(isOver, QUIET_MS))) {
+      const isServed = this.#server?.activeVersion !== undefined;
+      this.#store.replicas.warn('system', isServed ? WAITING.forDeploy : WAITING.forServer);
+    }
+    if (this.#failure !== undefined) throw this.#failure;
   }
 
   #serve(ports: StorePorts, registered: TableState, assertCapacity: () => void): ClusterServer {

@@ -17,6 +17,7 @@ import {
   serverMachine,
   type Vacancy,
 } from '../../../../machines/system/server.js';
+import { describeFailure } from '../../../runtime/host/failure.js';
 import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
 import type { CloseOptions } from '../options.js';
 import { ActiveLink, type ActiveServer, type LinkListener } from './calls/active-link.js';
@@ -94,9 +95,9 @@ export interface ServerIdentity {
 
 export class ClusterServer {
   readonly link: ActiveLink;
+  readonly version: string;
   readonly #ports: ServerPorts;
   readonly #name: string;
-  readonly #version: string;
   readonly #stepper = createStepper(serverMachine);
   #state: ServerSnapshot;
   /** The event that the chart is handling, and those that its effects have caused. */
@@ -109,6 +110,7 @@ export class ClusterServer {
   /** The last status that was sent, without the table's sequence. */
   #announced = '';
   readonly #ticker: Timer;
+  #unfit: ServerStatus['unfit'];
   #cancelWait: Cancel | undefined;
   /** Defined from the end of `loading` until the drivers are stopped. */
   #drivers: Drivers | undefined;
@@ -157,7 +159,7 @@ export class ClusterServer {
     assert(slot > 0, 'a server has registered before it starts');
     this.#ports = ports;
     this.#name = name;
-    this.#version = version;
+    this.version = version;
     this.#table = progressOf(registered);
     this.#commitSeenMs = loop.elapsedMs();
     this.link = new ActiveLink({ loop, server: name, slot, listener, transmit });
@@ -173,7 +175,23 @@ export class ClusterServer {
 
   /** Whether another server is handing over, and needs the majority until it has. */
   get isPeerLeaving(): boolean {
-    return [...this.#view().statuses.values()].some(({ role }) => role === 'leaving');
+    return [...this.view().statuses.values()].some(({ role }) => role === 'leaving');
+  }
+
+  /** The version of the active server, if this server reaches one. */
+  get activeVersion(): string | undefined {
+    return this.link.health && this.link.active?.version;
+  }
+
+  view(): ClusterView {
+    const all = this.#ports.servers();
+    const statuses = new Map([[this.#name, this.#status()]]);
+    for (const { name } of all) {
+      const status = this.#statusOf(name);
+      if (status !== undefined) statuses.set(name, status);
+    }
+    const servers = all.filter(({ isLeaving }) => !isLeaving).map(({ name }) => name);
+    return { statuses, servers, leader: this.#ports.leader(), table: this.#table };
   }
 
   /** Handles a message from another server. */
@@ -191,7 +209,7 @@ export class ClusterServer {
 
   /** Call this when the leader or a connection has changed. */
   reconsider(): void {
-    const view = this.#view();
+    const view = this.view();
     const nowMs = this.#ports.loop.elapsedMs();
     const vacancy = this.#epoch
       ? undefined
@@ -201,7 +219,7 @@ export class ClusterServer {
     if (vacancy && this.#state.matches({ role: { standby: 'watching' } })) {
       if (isTurnOf(view, this.#name, vacantMs)) this.#send({ type: 'tableVacant', vacancy });
     } else if (this.role === 'active') {
-      const version = this.#drivers?.isOutdated ? null : this.#version;
+      const version = this.#drivers?.isOutdated ? null : this.version;
       if (shouldHandOver(view, this.#name, version)) this.#send({ type: 'handoverNeeded' });
     }
     this.#announce('ifChanged');
@@ -237,8 +255,8 @@ export class ClusterServer {
     const isNews = this.#ports.loop.elapsedMs() - this.#commitSeenMs < STATUS_AGE_MS_MAX;
     const isUnsure = isNews && holder !== null && this.#ports.isConnected(holder);
     const hasLostHolder = isLost && !isUnsure && leader() === this.#name;
-    const version = this.#state.context.isWithdrawn ? null : this.#version;
-    return { version, role: this.role, table: this.#table, hasLostHolder };
+    const version = this.#state.context.isWithdrawn ? null : this.version;
+    return { version, role: this.role, table: this.#table, hasLostHolder, unfit: this.#unfit };
   }
 
   #statusOf(server: string): ServerStatus | undefined {
@@ -246,17 +264,6 @@ export class ClusterServer {
     const { status, heardMs = -Infinity } = this.#peers.get(server) ?? {};
     const isFresh = isConnected(server) && loop.elapsedMs() - heardMs < STATUS_AGE_MS_MAX;
     return isFresh ? status : undefined;
-  }
-
-  #view(): ClusterView {
-    const all = this.#ports.servers();
-    const statuses = new Map([[this.#name, this.#status()]]);
-    for (const { name } of all) {
-      const status = this.#statusOf(name);
-      if (status !== undefined) statuses.set(name, status);
-    }
-    const servers = all.filter(({ isLeaving }) => !isLeaving).map(({ name }) => name);
-    return { statuses, servers, leader: this.#ports.leader(), table: this.#table };
   }
 
   #announce(when: 'always' | 'ifChanged'): void {
@@ -370,9 +377,13 @@ export class ClusterServer {
     tenure.readRows(null, (rows) => {
       drivers.start({ tenure, relay, rows }, (error) => {
         if (this.#epoch !== epoch) return;
-        const isDeploy = tenure.progress.version !== this.#version;
+        const { version } = this;
         if (error === undefined) this.#send({ type: 'driversBooted' });
-        else this.#send({ type: isDeploy ? 'deployFailed' : 'bootFailed', error });
+        else if (tenure.progress.version === version) this.#send({ type: 'bootFailed', error });
+        else {
+          this.#unfit = { version, failure: describeFailure(error) };
+          this.#send({ type: 'deployFailed', error });
+        }
       });
     });
   }

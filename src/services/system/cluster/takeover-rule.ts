@@ -3,6 +3,7 @@
  * epoch of a claim fences the earlier server.
  */
 import type { ServerRole, Vacancy } from '../../../../machines/system/server.js';
+import type { Failure } from '../../../runtime/host/failure.js';
 import type { TableProgress } from './table/protocol.js';
 import { LEASE_MS } from './tenure.js';
 
@@ -20,6 +21,8 @@ export interface ServerStatus {
   readonly table: TableProgress;
   /** The server has the table's Raft leader, and has lost contact with the holder. */
   readonly hasLostHolder: boolean;
+  /** The version that the server has given up, and the reason why its drivers did not boot. */
+  readonly unfit?: { readonly version: string; readonly failure: Failure } | undefined;
 }
 
 export interface ClusterView {
@@ -37,11 +40,16 @@ export function isNewer(news: TableProgress, known: TableProgress): boolean {
   return known.holder !== null && (news.holder === null || news.sequence > known.sequence);
 }
 
+export function isMajority(count: number, { servers }: ClusterView): boolean {
+  return 2 * count > servers.length;
+}
+
 /** The version that should be active: that of a majority, or else the recorded one. */
-function wantedVersion({ statuses, servers, table }: ClusterView): string | null {
+function wantedVersion(view: ClusterView): string | null {
+  const { statuses, servers, table } = view;
   const versions = servers.map((it) => statuses.get(it)?.version ?? null);
   const countOf = (version: string): number => versions.filter((it) => it === version).length;
-  return versions.find((it) => it !== null && 2 * countOf(it) > servers.length) ?? table.version;
+  return versions.find((it) => it !== null && isMajority(countOf(it), view)) ?? table.version;
 }
 
 /** The standbys that may claim, in the order in which they should. The leader commits fastest. */

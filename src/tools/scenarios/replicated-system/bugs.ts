@@ -1,5 +1,6 @@
 /** The injected bugs of the scenario `replicated-system`, by the guarantee that they break. */
 import type { DriverLink } from '../../../services/system/cluster/driver-host.js';
+import type { StartOutcome } from '../../../services/system/cluster/start-rule.js';
 import { ACCEPTED, type Commit } from '../../../services/system/cluster/table/protocol.js';
 import { SystemTable } from '../../../services/system/cluster/table/table.js';
 import { TENURE_CELLS, type Tenure } from '../../../services/system/cluster/tenure.js';
@@ -16,6 +17,8 @@ export interface ClusterBug {
   link?(link: DriverLink): Partial<DriverLink>;
   /** Called just before the relay waits for the commit that confirms a read. */
   onRead?(tenure: Tenure): void;
+  /** Replaces the rule that ends a start. */
+  startOutcome?(activeVersion: string | undefined): StartOutcome;
 }
 
 function rowsOfKind(kind: (typeof ROW)[keyof typeof ROW]): Required<ClusterBug>['omits'] {
@@ -87,6 +90,12 @@ export const CLUSTER_BUGS: Readonly<Record<string, ClusterBug>> = {
       const offsetMs = link.loop.unixMs() - link.loop.elapsedMs();
       return fixedCell(TENURE_CELLS.unixOffsetMs, offsetMs)(link);
     },
+  },
+  // A rolling restart stops at a version that does not fit.
+  'starts-before-takeover': {
+    what: 'the start that gives a version its majority resolves while the old version is active',
+    caughtBy: ['system.deploy'],
+    startOutcome: (activeVersion) => (activeVersion === undefined ? 'waiting' : 'ready'),
   },
   // Invokes obey the lease and the handover.
   'ignores-lease': {

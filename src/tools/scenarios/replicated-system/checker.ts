@@ -65,6 +65,8 @@ export class BankChecker {
   readonly invokes = new Set<WatchedInvoke>();
   /** The state after the last claim or release. */
   table = EMPTY_STATE;
+  /** Each version that a commit has recorded, in order. */
+  readonly recordedVersions: string[] = [];
   readonly #sim: Simulation;
   /** The rows and the accounts in the table. */
   readonly #drivers = new Map<Address, { readonly bytes: Uint8Array; readonly hash: number }>();
@@ -99,7 +101,8 @@ export class BankChecker {
       this.table = state;
       return;
     }
-    const { isLast, bytes } = decodeCommit(command);
+    const { isLast, note, bytes } = decodeCommit(command);
+    if (result[0] === ACCEPTED && note?.version) this.recordedVersions.push(note.version);
     if (result[0] === ACCEPTED) this.#acceptedAt.set(server, sim.now);
     if (!isLast) sim.sometimes('system: a write spans several commits');
     else if (bytes.length > 0) this.#checkTable(rowsIn(snapshot()));

@@ -5,6 +5,7 @@ import type { DriverEpoch, Drivers } from '../../../services/system/cluster/serv
 import { TENURE_CELLS } from '../../../services/system/cluster/tenure.js';
 import { OWN_CELLS, SYSTEM_CELLS } from '../../../services/system/links/link-host.js';
 import { APPLICATION } from '../../../services/system/messaging/addresses.js';
+import { misfitIn } from './deploys.js';
 import { DRIVERS, type DriverSlot, Incarnation } from './incarnation.js';
 import type { FreezingThread } from './threads.js';
 
@@ -36,9 +37,15 @@ export class SimDrivers implements Drivers {
     return this.#current.values().some(({ promises }) => promises[0] !== 0);
   }
 
-  start(epoch: DriverEpoch, done: () => void): void {
+  start(epoch: DriverEpoch, done: (error?: Error) => void): void {
     const { main, thread, version } = this.#parts;
     const { tenure, rows } = epoch;
+    const isDeploy = tenure.claimed.version !== version;
+    const misfit = isDeploy ? misfitIn(rows, version) : undefined;
+    if (misfit !== undefined) {
+      done(misfit);
+      return;
+    }
     const system = new Int32Array(SYSTEM_CELLS.length);
     this.#epoch = epoch;
     for (const name of DRIVERS.keys()) {
@@ -53,8 +60,8 @@ export class SimDrivers implements Drivers {
         main.soon(done);
       });
     };
-    if (tenure.claimed.version === version) boot();
-    else tenure.note({ version }, boot);
+    if (isDeploy) tenure.note({ version }, boot);
+    else boot();
   }
 
   /** Kills a driver, and starts it again from the table. */

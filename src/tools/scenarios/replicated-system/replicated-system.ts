@@ -21,6 +21,8 @@ const SECOND = 1000 * MILLI;
 /** The requests continue for this long after the faults. */
 const LAST_REQUESTS_MICROS = SECOND;
 const CLOCK_ERRORS_MS = [0, 500, -500, 20_000, -20_000, 7_200_000, -7_200_000];
+const ROLLBACK_MS_MAX = 3_000;
+const DEPLOY_POLL_MICROS = 200 * MILLI;
 const NO_TIMEOUT_MS = 3_600_000;
 
 export const replicatedSystem: Scenario = {
@@ -34,6 +36,8 @@ export const replicatedSystem: Scenario = {
     "system: a server reports 'expired'",
     "system: a server reports 'handedOver'",
     "system: a server reports 'replaced'",
+    "system: a server reports 'unfit'",
+    'system: a start rejects',
     'system: a write spans several commits',
     'system: two servers are active',
   ],
@@ -55,7 +59,14 @@ class BankRun {
     const bug = Object.entries(CLUSTER_BUGS).find(([name]) => hasBug(name))?.[1];
     const parts = { sim, bug, network: new Network(sim), checker: new BankChecker(sim) };
     const table = new TableHost(parts);
-    this.#cluster = { ...parts, table, random: sim.stream('threads'), processes: new Map() };
+    this.#cluster = {
+      ...parts,
+      table,
+      random: sim.stream('threads'),
+      processes: new Map(),
+      servers: SERVERS,
+      rollBack: (it) => this.#rollBack(it),
+    };
     this.#random = random;
     for (const name of SERVERS) this.#start(name);
     this.#repeat(random.pick([100, 300]) * MILLI, LAST_REQUESTS_MICROS, () => this.#request());
@@ -113,6 +124,26 @@ class BankRun {
 
   #start(name: string): void {
     this.#cluster.processes.set(name, new ServerProcess(this.#cluster, name, this.#version));
+  }
+
+  /** After a delay, the operator restarts the process with the version that loads every state. */
+  #rollBack(process: ServerProcess): void {
+    this.#version = 'a';
+    process.main.after(this.#random.uniform(0, ROLLBACK_MS_MAX), () => {
+      if (process.isServing) process.leave(() => this.#start(process.name));
+    });
+  }
+
+  /** Restarts each server that has another version, and waits for each start. */
+  #deployInTurn(version: string): void {
+    const { sim, processes } = this.#cluster;
+    const all = [...processes.values()];
+    const next = all.find((it) => it.version !== version);
+    if (next === undefined || this.#version !== version || sim.now >= this.#healedAt) return;
+    if (all.every((it) => it.isServing && it.hasStarted)) {
+      next.main.turn(() => next.isServing && next.leave(() => this.#start(next.name)));
+    }
+    sim.after(DEPLOY_POLL_MICROS, () => this.#deployInTurn(version));
   }
 
   /** One server makes a few requests in one turn. */
@@ -202,6 +233,10 @@ class BankRun {
       },
       'set-clock': ({ main }) => {
         main.clock.errorMs = this.#random.pick(CLOCK_ERRORS_MS);
+      },
+      'rolling-deploy': () => {
+        this.#version = this.#version === 'a' ? 'b' : 'a';
+        this.#deployInTurn(this.#version);
       },
       leave,
       deploy: (...given) => {

@@ -4,6 +4,7 @@ import type { Prng } from '../../../runtime/random/prng.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { RemoteApplication } from '../../../services/system/cluster/calls/remote-application.js';
 import { ClusterServer, type ServerPorts } from '../../../services/system/cluster/server.js';
+import { StartRule } from '../../../services/system/cluster/start-rule.js';
 import type { TableClient } from '../../../services/system/cluster/table/client.js';
 import type { TableState } from '../../../services/system/cluster/table/protocol.js';
 import { APPLICATION, driverOf, outgoing } from '../../../services/system/messaging/addresses.js';
@@ -14,6 +15,7 @@ import {
   type Refusal,
 } from '../../../services/system/messaging/messages.js';
 import { accountIn, BANK, type BankEvent, NAMES, type Statement, statementOf } from './bank.js';
+import { awaitStart } from './deploys.js';
 import { SimDrivers } from './drivers.js';
 import type { TableHost, TableParts } from './table-host.js';
 import { FreezingThread, SERVERS } from './threads.js';
@@ -25,11 +27,16 @@ export interface Cluster extends TableParts {
   readonly random: Prng;
   readonly table: TableHost;
   readonly processes: Map<string, ServerProcess>;
+  readonly servers: readonly string[];
+  /** Called when the start of a process rejects, or its version does not fit. */
+  rollBack(process: ServerProcess): void;
 }
 
 export class ServerProcess {
   readonly name: string;
+  readonly version: string;
   readonly main: FreezingThread;
+  hasStarted = false;
   /** Both are undefined until the server has registered. */
   server: ClusterServer | undefined;
   #application!: RemoteApplication;
@@ -40,7 +47,6 @@ export class ServerProcess {
   /** The unanswered requests. */
   readonly #pending = new Set<{ readonly text: string }>();
   readonly #cluster: Cluster;
-  readonly #version: string;
   readonly #table: TableClient;
   #isLeaving = false;
 
@@ -49,10 +55,11 @@ export class ServerProcess {
     const clock = cluster.processes.get(name)?.main.clock ?? { errorMs: 0 };
     this.main = new FreezingThread(cluster.sim, cluster.random, clock);
     this.#cluster = cluster;
-    this.#version = version;
+    this.version = version;
     this.#table = cluster.table.clientOf(name, this.main);
+    const earlier = [...cluster.processes.values()].filter((it) => it.hasStarted);
     this.#table.control({ type: 'register', server: name, servers: SERVERS }, (it) =>
-      this.#serve(it),
+      this.#serve(it, earlier),
     );
   }
 
@@ -63,7 +70,9 @@ export class ServerProcess {
   /** Describes a request, a start or a shutdown that has not ended. */
   unanswered(): string | undefined {
     const isReady = this.isServing && ['standby', 'active'].includes(this.server?.role ?? '');
-    return isReady ? this.#pending.values().next().value?.text : `the restart of ${this.name}`;
+    return isReady && this.hasStarted
+      ? this.#pending.values().next().value?.text
+      : `the restart of ${this.name}`;
   }
 
   kill(): void {
@@ -143,13 +152,15 @@ export class ServerProcess {
     this.#table.readRows(null, this.#cluster.checker.onBackup());
   }
 
-  #serve(registered: TableState): void {
+  #serve(registered: TableState, earlier: readonly ServerProcess[]): void {
     const { name, main: loop } = this;
     const slot = registered.slots.indexOf(name);
     const link = () => (this.server as ClusterServer).link;
     this.#application = new RemoteApplication({ definition: BANK, loop, slot, link });
-    const identity = { name, version: this.#version, registered };
-    this.server = new ClusterServer(identity, this.#ports(), this.#application);
+    const identity = { name, version: this.version, registered };
+    const ports = this.#ports();
+    this.server = new ClusterServer(identity, ports, this.#application);
+    awaitStart(this.#cluster, this, earlier, new StartRule(this.server, ports));
   }
 
   #ports(): ServerPorts {
@@ -182,6 +193,7 @@ export class ServerProcess {
       report: ({ type }) => {
         sim.narrate(this.name, type);
         sim.sometimes(`system: a server reports '${type}'`);
+        if (type === 'unfit') this.#cluster.rollBack(this);
         if (type === 'handedOver' && this.drivers?.hasPromises) {
           sim.violate('system.handover', `the handover of ${this.name} cuts off a promise`);
         }
@@ -198,7 +210,7 @@ export class ServerProcess {
     this.drivers = new SimDrivers({
       ...this.#cluster,
       server: this.name,
-      version: this.#version,
+      version: this.version,
       main: this.main,
       thread: new FreezingThread(sim, random, this.main.clock),
     });
