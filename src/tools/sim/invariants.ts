@@ -184,7 +184,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'deploy before start',
     'The start that gives a version its majority resolves only when that version is active.',
   ],
-  'system.time': ["majority's time", "Timers follow the majority's time, not a wrong clock."],
+  'system.time': ['cluster time', "Timers follow the majority's time, not a wrong clock."],
   'system.handover': ['planned handover', 'A planned handover starts no promise, and aborts none.'],
 
   // Liveness of Raft.
