@@ -27,9 +27,9 @@ const CODES = {
   'actors/kv/kv-snapshot.ts': 7,
   'actors/shards/controller-commands.ts': 14,
   'actors/shards/group-commands.ts': 11,
-  'src/services/redis/store/request.ts': 17,
+  'src/services/redis/store/request.ts': 18,
   'src/services/redis/store/reply.ts': 15,
-  'src/services/redis/store/keyspace/keyspace.ts': 7,
+  'src/services/redis/store/keyspace/keyspace.ts': 9,
 };
 
 function codeCount(path: string): number {

@@ -210,6 +210,7 @@ test('Redis server: atomic commands across shards are refused', async (t) => {
   const once = ['CONCLAVE.SESSION', 'me', '1', 'DEL', '{x}3', '{x}2', a];
   t.equal(await client.ask(...once), 2);
   t.equal(await client.ask(...once), 2, 'once in every shard');
+  t.match(messageOf(await client.ask(...once.slice(0, 3), 'SET', a, 'v')), /^REUSED /);
   client.close();
 });
 

@@ -170,3 +170,10 @@ export const NO_ROOM = {
 export function discardedBecause({ error }: ErrorReply): ErrorReply {
   return { error: `EXECABORT Transaction discarded because of: ${error.replace(/^ERR /, '')}` };
 }
+
+export function reusedSequence(sequence: number): ErrorReply {
+  const remedy = 'use the next number, or a new session id after a restart';
+  return error(
+    `REUSED this session has used the number ${sequence} for another command: ${remedy}`,
+  );
+}

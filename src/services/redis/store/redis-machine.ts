@@ -40,11 +40,20 @@ import {
   REPLY_BYTES_MAX,
 } from './pipeline.js';
 import { encodeReply, heldReply, isLongValue, type Reply } from './reply.js';
-import { type Argv, DATABASES, decodeRequest, type Parted, type Request } from './request.js';
+import {
+  type Argv,
+  DATABASES,
+  decodeRequest,
+  encodeStoreDigests,
+  type Parted,
+  type Request,
+} from './request.js';
 import type { Scripts } from './scripts/evaluate.js';
 import { WholeStore } from './whole-store.js';
 
 const MILLI = 1000;
+/** The cluster version from which sessions store the digests of their commands. */
+const DIGESTS_FROM = 8;
 const NOTHING = new Uint8Array(0);
 /** The maximum number of expired keys deleted per request, and per time-only log entry. */
 const SWEEP_KEYS = limit('redis.sweepKeys', 100, [1, 2]);
@@ -155,6 +164,10 @@ export class RedisMachine implements StateMachine {
       if (whole === undefined) return encodeReply(PARTS_GONE);
       request = requestOf(whole);
     }
+    if (request !== undefined && 'storeDigests' in request) {
+      this.databases.sessions.storesDigests = true;
+      return encodeReply('OK');
+    }
     if (request !== undefined && 'part' in request) {
       return encodeReply(takePart(this.databases, request.part, nowMs));
     }
@@ -217,6 +230,11 @@ export class RedisMachine implements StateMachine {
     this.databases.sweep(milliseconds(timeMicros), SWEEP_KEYS_IDLE());
   }
 
+  upgradeCommands(clusterVersion: number): readonly Uint8Array[] {
+    const isDue = clusterVersion >= DIGESTS_FROM && !this.databases.sessions.storesDigests;
+    return isDue ? [encodePipeline([encodeStoreDigests()])] : [];
+  }
+
   memoryUse(): MemoryUse {
     return this.databases.memoryUse;
   }
@@ -251,6 +269,7 @@ export class RedisMachine implements StateMachine {
     // These request kinds are handled earlier. They reach this point only in an invalid request,
     // such as an upload that was sent as a query.
     if ('part' in request || 'range' in request || 'uploaded' in request) return WRITES;
+    if ('storeDigests' in request) return WRITES;
     if ('trial' in request) return execution.trial(request.trial, request.steps);
     if ('multi' in request) return execution.withPublished(execution.transact(request));
     return 'versions' in request ? execution.versions(request.versions) : this.#statistics();

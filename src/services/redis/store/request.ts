@@ -73,6 +73,7 @@ export type Request = (
   | Transaction
   | { readonly versions: Argv }
   | { readonly statistics: true }
+  | { readonly storeDigests: true }
 ) & {
   /** An unsigned 32-bit random number, for `RANDOMKEY` and scripts. */
   readonly random?: number;
@@ -109,6 +110,8 @@ const WIDE_TRANSACTION = 12;
 const UPLOADED = 13;
 /** Only a query. */
 const TRIAL_UNDER_SHORTAGE = 14;
+/** From cluster version 8. */
+const STORE_DIGESTS = 15;
 /** A flag in the kind; see `Request.isMetered`. */
 const METERED = 128;
 
@@ -229,6 +232,11 @@ export function encodeStatistics(): Uint8Array {
   return new ByteWriter(5).u8(STATISTICS).u32(0).finish();
 }
 
+/** Encodes the request that sets `SessionTable.storesDigests`. Only a leader proposes it. */
+export function encodeStoreDigests(): Uint8Array {
+  return new ByteWriter(5).u8(STORE_DIGESTS).u32(0).finish();
+}
+
 /** Decodes a request, with views for its arguments. Throws `MalformedMessage`. */
 export function decodeRequest(bytes: Uint8Array): Request {
   const reader = new ByteReader(bytes);
@@ -251,6 +259,8 @@ function readRequest(reader: ByteReader, kind: number): Request {
       return { database: databaseIn(reader), versions: wordsOf(reader) };
     case STATISTICS:
       return { statistics: true };
+    case STORE_DIGESTS:
+      return { storeDigests: true };
     case TRANSACTION:
       return { ...readTransaction(reader, false), random };
     case TRANSACTION_IN:

@@ -134,6 +134,7 @@ function redisText(bytes: Uint8Array): string | undefined {
       const bytes = reader.bytes();
       if (isMark(bytes)) continue;
       const request = decodeRequest(bytes);
+      if ('storeDigests' in request) return 'upgrade sessions';
       if ('argv' in request) all.push(request.argv);
       if ('multi' in request) all.push(...request.multi);
     }

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import * as fc from 'fast-check';
 import { test } from 'tap';
 import { concatenate } from '../../../../actors/codec/bytes.js';
@@ -36,6 +37,11 @@ class Server {
   /** A command by the log. */
   do(line: string | readonly Uint8Array[], random = 0): unknown {
     return this.#apply(encodeCommand(typeof line === 'string' ? words(line) : line, random));
+  }
+
+  /** Applies the commands that a leader proposes at this cluster version, and counts them. */
+  upgrade(clusterVersion: number): number {
+    return this.machine.upgradeCommands(clusterVersion).map((it) => this.#apply(it)).length;
   }
 
   transact(lines: readonly string[], watch: readonly Watched[] = []): unknown {
@@ -241,6 +247,59 @@ test('redis: CONCLAVE.SESSION executes a command once and gives every copy the f
   t.equal(server.do('CONCLAVE.SESSION third 1 INCR n'), 12, 'the others have been forgotten');
   t.equal(server.machine.keyspace.sessions.size, 1);
   t.end();
+});
+
+const REUSED = { error: /^REUSED this session has used the number 1 for another command: use/ };
+
+test('redis: a used number with another command is an error, and has no effect', async (t) => {
+  const server = new Server();
+  server.upgrade(8);
+  t.equal(server.do('CONCLAVE.SESSION s 1 MSET ab c d e'), 'OK');
+  for (const other of ['MSET ab c d f', 'MSET a bc d e', 'MSET ab c', 'MSETNX ab c d e', 'GET d']) {
+    t.match(server.do(`CONCLAVE.SESSION s 1 ${other}`), REUSED, other);
+  }
+  const elsewhere = server.transact(['SELECT 1', 'CONCLAVE.SESSION s 1 MSET ab c d e']);
+  t.match(elsewhere, ['OK', REUSED], 'another database makes it another command');
+  t.same(server.read('MGET a ab d'), [null, 'c', 'e']);
+  const stored = server.machine.keyspace.sessions.find('s', server.timeMs);
+  t.equal(
+    stored?.digest,
+    4_053_343_370,
+    'snapshots have digests, so every release computes the same',
+  );
+  t.equal(server.do('conclave.session s 1 mset ab c d e'), 'OK', 'a retry still gets its reply');
+});
+
+test('redis: EVAL and EVALSHA of one script are the same command of a session', async (t) => {
+  const server = new Server();
+  server.upgrade(8);
+  const first = server.do('CONCLAVE.SESSION s 1 EVAL return(1) 0');
+  const [own, other] = ['return(1)', 'return(2)'].map((it) => hash('sha1', it).toUpperCase());
+  t.same(server.do(`CONCLAVE.SESSION s 1 EVALSHA ${own} 0`), first);
+  t.match(server.do(`CONCLAVE.SESSION s 1 EVALSHA ${other} 0`), REUSED);
+  t.match(server.do(`CONCLAVE.SESSION s 1 EVALSHA ${own} 0 more`), REUSED);
+});
+
+test('redis: sessions compare commands only after the upgrade to version 8', async (t) => {
+  const server = new Server();
+  t.equal(server.upgrade(7), 0, 'a replica of version 7 could not apply the upgrade');
+  server.do('CONCLAVE.SESSION old 1 INCR a');
+  t.equal(server.do('CONCLAVE.SESSION old 1 INCR b'), 1, 'an old entry keeps its meaning');
+  const old = server.bytes();
+  t.same([server.upgrade(8), server.upgrade(8)], [1, 0]);
+  server.do('CONCLAVE.SESSION new 1 INCR a');
+  server.do('SWAPDB 0 1');
+  server.do('FLUSHALL');
+  const restored = new Server();
+  restored.machine.restore(server.bytes());
+  for (const copy of [server, restored]) {
+    t.equal(copy.upgrade(8), 0);
+    t.equal(copy.do('CONCLAVE.SESSION old 1 INCR b'), 1, 'it was stored without its command');
+    t.equal(copy.do('CONCLAVE.SESSION new 1 INCR a'), 2);
+    t.match(copy.do('CONCLAVE.SESSION new 1 INCR b'), REUSED);
+  }
+  restored.machine.restore(old);
+  t.equal(restored.upgrade(8), 1, 'a snapshot replaces the rule too');
 });
 
 test('redis: a command over a limit has no effect, and its error states the limit', (t) => {

@@ -9,7 +9,7 @@ export type HashSeed = readonly [number, number];
 
 const FINAL_ROUNDS = 3;
 
-/** Returns a signed 32-bit hash. */
+/** Returns a signed 32-bit hash. Sessions store such hashes, so the results must not change. */
 export function hashOf(key: Uint8Array, [low, high]: HashSeed): number {
   const wordCount = (key.length >>> 2) + 1;
   let v0 = low | 0;

@@ -59,6 +59,10 @@ const FLOOR = 2;
 const ITEM = 3;
 const SESSION = 4;
 const LIFT = 5;
+/** From cluster version 8: see `SessionTable.storesDigests`. */
+const STORES_DIGESTS = 6;
+/** From cluster version 8: the digest of a command, and then the fields of `SESSION`. */
+const SESSION_WITH_DIGEST = 7;
 /** Record kinds from this number upwards are reserved for the enclosing snapshot. */
 export const PARTS = 32;
 
@@ -281,6 +285,7 @@ export class Keyspace {
     const head = new ByteWriter(4096).u8(HEAD).u8(SNAPSHOT_VERSION);
     head.number(this.#table.lastCreationNumber).number(this.#floor).number(this.#versionMax);
     head.number(this.sessions.sweptMs);
+    if (this.sessions.storesDigests) head.u8(STORES_DIGESTS);
     if (this.#lift > 0) head.u8(LIFT).number(this.#lift);
     for (const [bucket, floor] of this.#floors) head.u8(FLOOR).u32(bucket).number(floor);
     const [sessions, items] = [this.sessions.freeze(), this.#table.freeze()];
@@ -297,7 +302,9 @@ export class Keyspace {
   ): Generator<Uint8Array, void, Uint8Array | undefined> {
     let writer = head;
     for (const [id, kept] of sessions) {
-      writeSession(writer.u8(SESSION), id, kept);
+      if (kept.digest === undefined) writer.u8(SESSION);
+      else writer.u8(SESSION_WITH_DIGEST).u32(kept.digest);
+      writeSession(writer, id, kept);
       if (writer.sizeBytes < this.#chunkBytes) continue;
       const free = yield writer.finishInPlace();
       writer = ByteWriter.in(free, 1.25 * this.#chunkBytes);
@@ -344,6 +351,12 @@ export class Keyspace {
         return;
       case SESSION:
         this.sessions.load(reader);
+        return;
+      case SESSION_WITH_DIGEST:
+        this.sessions.load(reader, { digest: reader.u32() });
+        return;
+      case STORES_DIGESTS:
+        this.sessions.storesDigests = true;
         return;
       case ITEM:
         this.#loadItem(reader);

@@ -24,6 +24,8 @@ export interface KeptReply {
   /** The reply, encoded by `encodeReply`. */
   readonly reply: Uint8Array;
   readonly usedMs: number;
+  /** The command's digest. It is absent if the command ran before the table stored digests. */
+  readonly digest?: number;
 }
 
 const SESSION_TTL_MS = 3_600_000;
@@ -40,6 +42,8 @@ export class SessionTable {
   #replyBytes = 0;
   /** The time of the last scan. It is replicated, so all replicas expire the same sessions. */
   sweptMs = 0;
+  /** Set by a log entry from cluster version 8 on, so that all replicas switch together. */
+  storesDigests = false;
 
   constructor({
     sessionTtlMs = SESSION_TTL_MS,
@@ -92,10 +96,10 @@ export class SessionTable {
     return this.#table.freeze();
   }
 
-  load(reader: ByteReader): void {
+  load(reader: ByteReader, command: Pick<KeptReply, 'digest'> = {}): void {
     const id = stringOf(reader.bytes());
     const [sequence, usedMs] = [reader.count(), reader.count()];
-    this.keep(id, { sequence, usedMs, reply: reader.bytes().slice() });
+    this.keep(id, { sequence, usedMs, reply: reader.bytes().slice(), ...command });
   }
 }
 
