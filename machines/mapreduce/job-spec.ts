@@ -28,7 +28,7 @@ export type Partitioning =
   | { readonly type: 'ranges'; readonly bounds: readonly string[] };
 
 /** Values of an app's own options, such as `pattern` of `grep`. */
-export type AppOptions = Readonly<Record<string, string | number | boolean>>;
+export type AppOptions = Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
 /** An output line is `key value`, `["key","value"]`, or the value alone. */
 export const OUTPUT_FORMATS = ['text', 'jsonl', 'values'] as const;
@@ -296,7 +296,7 @@ export type FailureKind =
   | 'badOutput'
   /** A line or word does not fit into an attempt's memory. Fails the job immediately. */
   | 'tooLarge'
-  /** The app could not be loaded. Fails the job immediately. */
+  /** The app could not be loaded, or does not await its work. Fails the job immediately. */
   | 'app';
 
 export interface AttemptFailure {

@@ -23,7 +23,7 @@ import { loadModuleApp } from './module-app.js';
  */
 export function findApp(app: string | URL, options: AppOptions): AppReference {
   if (typeof app === 'string' && BUILTIN_APPS.includes(app)) {
-    if (app === 'grep') requirePattern(options);
+    if (app === 'grep') requirePatterns(options);
     return { type: 'builtin', name: app };
   }
   const path = pathOf(app);
@@ -47,17 +47,17 @@ function pathOf(app: string | URL): string | undefined {
     : undefined;
 }
 
-function requirePattern(options: AppOptions): string {
-  const { pattern } = options;
-  if (typeof pattern !== 'string') {
+function requirePatterns({ pattern }: AppOptions): readonly string[] {
+  const patterns = [pattern].flat();
+  if (patterns.length === 0 || !patterns.every((it) => typeof it === 'string')) {
     throw usage("grep needs --pattern, a JavaScript regular expression: --pattern 'error|fail'");
   }
   try {
-    new RegExp(pattern, 'u');
+    for (const it of patterns) new RegExp(it, 'u');
   } catch (cause) {
     throw new ConclaveError('USAGE', `--pattern is not valid: ${messageOf(cause)}`, { cause });
   }
-  return pattern;
+  return patterns;
 }
 
 /** Loads the app in this thread. Throws AppError when a module fails to load or lacks exports. */
@@ -77,7 +77,7 @@ function builtinApp(name: string, options: AppOptions): App {
       return { ...defaults, mapBytes, valueOfFile: (file) => nameOf(file, shared), reduce };
     }
     case 'grep':
-      return { ...defaults, granularity: 'chunks', ...makeGrep(requirePattern(options)) };
+      return { ...defaults, granularity: 'chunks', ...makeGrep(requirePatterns(options)) };
     case 'sort':
       return { ...defaults, output: 'keys', ...sort };
     default:

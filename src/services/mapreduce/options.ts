@@ -53,8 +53,8 @@ export interface MapReduceOptions {
   readonly replicatedCoordinator?: boolean | undefined;
   /** Encoding of files without a byte order mark, as a WHATWG name; default UTF-8. */
   readonly encoding?: string | undefined;
-  /** The JavaScript regular expression (flag `u`) that `grep` searches for. */
-  readonly pattern?: string | undefined;
+  /** The JavaScript regular expression (flag `u`) that `grep` searches for, or several of them. */
+  readonly pattern?: string | readonly string[] | undefined;
   /** Variables for a module, in addition to a copy of `process.env` from the time of the call. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   /** Faults and delays of the network between the job's actors; default: reliable. */

@@ -94,7 +94,9 @@ export async function sequentialApp(
     return (await loadApp(reference, {})) as unknown as SequentialApp;
   }
   const app =
-    reference.name === 'grep' ? grep(String(pattern)) : { wc, indexer, sort }[reference.name];
+    reference.name === 'grep'
+      ? grep([pattern].flat().map(String))
+      : { wc, indexer, sort }[reference.name];
   if (app !== undefined) return app;
   throw new ConclaveError('USAGE', `there is no built-in app '${reference.name}'`);
 }
@@ -121,13 +123,13 @@ function linesOf(contents: string): string[] {
   return lines;
 }
 
-function grep(pattern: string): SequentialApp {
-  const expression = new RegExp(pattern, 'u');
+function grep(patterns: readonly string[]): SequentialApp {
+  const expressions = patterns.map((pattern) => new RegExp(pattern, 'u'));
   return {
     map: (file, contents) =>
       linesOf(contents)
         .map((line, i) => [`${file}:${i + 1}`, line] as const)
-        .filter(([, line]) => expression.test(line)),
+        .filter(([, line]) => expressions.some((it) => it.test(line))),
     reduce: (_place, lines) => lines[0],
   };
 }

@@ -35,6 +35,11 @@ export interface CommandHelp {
   /** The description of each operand, by its form: `<required>`, `[optional]`, `[many...]`. */
   readonly operands: Readonly<Record<string, string>>;
   readonly options: OptionTable;
+  /**
+   * Whether an option with one value may be given only once. Otherwise its last value counts, so
+   * that a flag after `npm run SCRIPT --` overrides the script's own.
+   */
+  readonly refusesRepeats?: boolean;
   /** Paragraphs that the help prints below the options. */
   readonly notes: readonly string[];
   /** Example command lines, without the leading `conclave`, each with a description. */

@@ -22,6 +22,8 @@ export interface OptionSpec<T> {
    * is repeated, `previous` is its value so far.
    */
   parse?(text: string, previous: T | undefined): T;
+  /** Whether the option collects the values of all its occurrences. */
+  readonly isRepeatable?: boolean;
 }
 
 export type OptionTable = Readonly<Record<string, OptionSpec<unknown>>>;
@@ -213,7 +215,7 @@ export function texts(
   options: { text: string; shown: string },
 ): OptionSpec<readonly string[]> {
   const parse = (value: string, previous?: readonly string[]) => [...(previous ?? []), value];
-  return { flags: [flags], ...options, initial: [], parse };
+  return { flags: [flags], ...options, initial: [], parse, isRepeatable: true };
 }
 
 /** A repeatable `name=number` option. A later value replaces an earlier one of the same name. */
@@ -225,6 +227,7 @@ export function assignments(
     flags: [flags],
     ...options,
     initial: {},
+    isRepeatable: true,
     parse: (value, previous) => {
       const [, name, number] = /^([^=]+)=(-?\d+(?:\.\d+)?)$/.exec(value) ?? [];
       if (name !== undefined) return { ...previous, [name]: Number(number) };

@@ -116,10 +116,20 @@ function addCommand(program: Command, spec: CommandSpec): Command {
     .description([sentence(spec.summary), spec.first ?? []].flat().join(' '))
     .usage(spec.usage);
   for (const [form, text] of Object.entries(spec.operands)) command.argument(form, text);
-  for (const { flags, text, shown, parse } of Object.values(spec.options)) {
+  for (const { flags, text, shown, parse, isRepeatable } of Object.values(spec.options)) {
     const [flag = '', opposite] = flags;
     const option = new Option(flag, `${text} (default: ${shown})`);
-    command.addOption(parse === undefined ? option : option.argParser(parse));
+    if (parse !== undefined) {
+      option.argParser((value, previous) => {
+        if (previous === undefined || isRepeatable || !spec.refusesRepeats) {
+          return parse(value, previous);
+        }
+        throw usage(
+          `${longFlag(flag)} is given more than once, but takes one value; keep only one`,
+        );
+      });
+    }
+    command.addOption(option);
     if (opposite !== undefined) command.option(opposite, `the opposite of ${flag}`);
   }
   for (const [flags, text] of SHARED_OPTIONS) command.option(flags, text);

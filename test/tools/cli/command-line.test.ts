@@ -12,6 +12,7 @@ import {
   choiceOfTwo,
   decimal,
   integer,
+  longFlag,
   milliseconds,
   oneOf,
   seconds,
@@ -295,3 +296,28 @@ test('output: a progress line fits its terminal and says less when it is narrow'
   t.match(progressLine({ ...more, columns: 80 }, plain), /\[=+\] {2}0\/40/);
   t.end();
 });
+
+test('command line: a job refuses a repeated option, and other commands take the last', async (t) => {
+  const options = { specs: COMMANDS, version: '1', colours: plain, columns: 80 };
+  const job = COMMANDS.find(({ name }) => name === 'mapreduce') as CommandSpec;
+  const valued = Object.values(job.options).filter((it) => it.parse && !it.isRepeatable);
+  t.ok(valued.length > 10);
+  for (const { flags, parse } of valued) {
+    const flag = longFlag(flags[0] as string);
+    const value = ['10', '1M', 'text', 'slurm', 'map'].find((it) => accepts(() => parse?.(it, 0)));
+    const words = ['mapreduce', flag, `${value}`, `${flag}=${value}`];
+    const message = `${flag} is given more than once`;
+    t.throws(() => parseCommandLine(words, options), { code: 'USAGE', message });
+  }
+  const bench = parseCommandLine(['bench', '--runs', '3', '--runs', '5'], options);
+  t.has(bench, { values: { runs: 5 } });
+});
+
+function accepts(parse: () => unknown): boolean {
+  try {
+    parse();
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -39,6 +39,8 @@ test('mapreduce: an invalid job is refused with advice, and creates no files', a
     [['nope', at('in')], 'USAGE', /unknown app 'nope': .*wc, indexer, grep, sort/],
     [['grep', at('in')], 'USAGE', /--pattern/],
     [['grep', at('in'), '--pattern', '('], 'USAGE', /--pattern/],
+    [['grep', at('in'), '--pattern', 'a', '--pattern', '('], 'USAGE', /--pattern is not valid/],
+    [['wc', at('in'), '--out', at('other')], 'USAGE', /^--out is given more than once/],
     [[at('empty.mjs'), at('in')], 'USAGE', /map/],
     [[at('throws.mjs'), at('in')], 'APP', /not today/],
     [['wc'], 'INPUT', /input/],
@@ -51,6 +53,14 @@ test('mapreduce: an invalid job is refused with advice, and creates no files', a
     await t.rejects(job, { code, message }, words.join(' '));
   }
   t.notOk(existsSync(at('out')));
+});
+
+test('mapreduce: grep finds the lines that match any --pattern', async (t) => {
+  const cwd = workshop(t, { 'log.txt': 'an error\naa\nab\nbb\nall fine\n' });
+  const patterns = ['error', '^(a)\\1', '^(b)\\1'].flatMap((it) => ['--pattern', it]);
+  const words = ['grep', 'log.txt', ...patterns, '--format', 'values', '--reduces', '1'];
+  t.match(await conclave(['mapreduce', ...words], { cwd }), { code: 0 });
+  t.same(outputOf(join(cwd, 'mr-out')), ['aa', 'an error', 'bb']);
 });
 
 repeatTest(

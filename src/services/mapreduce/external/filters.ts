@@ -48,7 +48,7 @@ const STALLED_MS = 10_000;
 
 export interface FilterOptions {
   readonly app: string;
-  readonly pattern?: string | undefined;
+  readonly pattern?: string | readonly string[] | undefined;
   readonly encoding?: string | undefined;
   /** Default: true if the app has a combiner. */
   readonly combine?: boolean | undefined;

@@ -6,6 +6,7 @@ import {
   choiceOfTwo,
   integer,
   milliseconds,
+  type OptionSpec,
   oneOf,
   text,
   texts,
@@ -64,12 +65,13 @@ export const MAPREDUCE_OPTIONS = {
     words: OUTPUT_FORMATS,
     initial: 'text',
   }),
-  pattern: text('--pattern <expression>', {
-    text: "the JavaScript regular expression (flag u) that 'grep' searches for",
-    shown: 'none; required for grep',
-    // The empty expression matches every line.
-    mayBeEmpty: true,
-  }),
+  pattern: {
+    ...texts('--pattern <expression>', {
+      text: "repeatable; a JavaScript regular expression (flag u) that 'grep' searches for",
+      shown: 'none; required for grep',
+    }),
+    initial: undefined,
+  } as OptionSpec<readonly string[] | undefined>,
   encoding: text('--encoding <name>', {
     text: 'encoding of files without a byte order mark, such as windows-1252 or utf-16le',
     shown: 'UTF-8; invalid files are rejected',
@@ -133,6 +135,7 @@ export const mapreduce = {
     '[input...]': 'files, directories (recursively, without dot-files) or globs',
   },
   options: MAPREDUCE_OPTIONS,
+  refusesRepeats: true,
   notes: [
     'Sizes are in bytes, with an optional suffix: 64K is 65536, 16M is 16777216, 1G is ' +
       '1073741824.',
