@@ -34,7 +34,7 @@ export class BadOutputError extends Error {}
 /** An attempt uses too many counters. No single record is the cause, so none is skipped. */
 export class TooManyCountersError extends Error {}
 
-/** The app's module cannot be loaded. */
+/** The app's module cannot be loaded, or does not await its work. A retry cannot help. */
 export class AppError extends Error {}
 
 /** The module loaded, but does not have the exports of an app. */

@@ -1,12 +1,12 @@
 /** A replica of a user's state machine, which is imported in the replica's thread. */
 
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapStatistics } from 'node:v8';
 import { CLUSTER_VERSION, type ClusterVersionSource } from '../../../actors/cluster-version.js';
 import type { ApplyContext, MemoryUse, ReadContext } from '../../../actors/rsm/state-machine.js';
 import { RESULT_BYTES_MAX } from '../../../actors/rsm/wire.js';
 import { wrapGlobals } from '../../runtime/globals/sources.js';
 import type { ActorBinding, ThreadContext } from '../../runtime/host/binding.js';
+import { collectGarbage } from '../../runtime/platform/collect-garbage.js';
 import { performance } from '../../runtime/support/timers.js';
 import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 import { heapLimitBytes, oldBytes } from '../../store/replicas/thread/memory-gauge.js';
@@ -171,14 +171,3 @@ function withinLimit(result: Uint8Array, method: 'apply' | 'read'): Uint8Array {
 }
 
 const NOTHING: MemoryUse = { keys: 0, heapBytes: 0, bufferBytes: 0 };
-
-let collector = globalThis.gc;
-
-function collectGarbage(): void {
-  if (collector === undefined) {
-    setFlagsFromString('--expose-gc');
-    collector = runInNewContext('globalThis.gc');
-    setFlagsFromString('--no-expose-gc');
-  }
-  collector?.();
-}

@@ -1,3 +1,4 @@
+// Own process: the tracking of connections never stops.
 import { AsyncResource } from 'node:async_hooks';
 import * as crypto from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -25,11 +26,9 @@ test('mapreduce: endless background work delays at most two attempts', async (t)
   await backgroundWork.begin();
   await backgroundWork.ended(10);
   t.same(told, [], 'work that existed before is not awaited');
-  active = [...active, 'Timeout', 'TCPSocketWrap'];
+  active = [...active, 'Timeout', 'ProcessWrap', 'TCPSocketWrap'];
   await backgroundWork.ended(10);
-  t.match(told, [
-    /background work \(Timeout, TCPSocketWrap\); if that work calls emit, await the work/,
-  ]);
+  t.match(told, [/background work \(Timeout, ProcessWrap\); await or stop that work/]);
   await backgroundWork.begin();
   await backgroundWork.ended(10);
   t.equal(told.length, 1, 'the next attempt does not wait for the same work');

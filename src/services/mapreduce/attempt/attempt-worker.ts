@@ -80,6 +80,7 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
   const path = resultPath(job.directory, id);
   let hasSucceeded = false;
   const lateCalls: LateCallHandler = {
+    watchEmitter: (emitter) => backgroundWork.watchEmitter(emitter),
     calledLate: (callee, caller) => {
       // A late `count` does not change the output.
       if (hasSucceeded && callee === 'emit') {

@@ -1,19 +1,26 @@
 /**
  * Tracks asynchronous work that user code starts but does not await. Pairs that such work emits
  * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
- * end, and fails if the work throws or emits late. `late-calls.ts` handles the calls that come
- * after this wait.
+ * end, and fails if the work throws or emits late.
+ *
+ * Work that outlasts the wait fails the job if it can still emit. It cannot if the garbage collector
+ * has freed the attempt's `emit`, so a timer of a connection pool does no harm. An idle connection
+ * is not work at all. `late-calls.ts` handles the calls that come from such a connection, or from a
+ * timer that does not keep the thread alive.
  */
 import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
+import { collectGarbage } from '../../../runtime/platform/collect-garbage.js';
 import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js';
+import { AppError } from '../attempt-errors.js';
+import { AppConnections, CONNECTION_KINDS } from './app-connections.js';
 import { lateCallError } from './late-calls.js';
 import { UnlistedRequests } from './unlisted-requests.js';
 
-/** Work that never ends, such as an open connection, delays an attempt by at most this long. */
+/** Work that never ends, such as an interval, delays an attempt by at most this long. */
 const WAIT_MS_MAX = 5_000;
 /**
- * Attempts ignore a kind of resource after this many timeouts. An app that opens a connection in
- * each attempt would otherwise delay all of them.
+ * After this many timeouts, attempts wait for a kind of resource only while it can emit. An app that
+ * starts an interval in each attempt would otherwise delay all of them.
  */
 const TIMEOUTS_MAX = 2;
 const POLL_MS = 2;
@@ -27,17 +34,21 @@ export interface BackgroundWorkOptions {
 }
 
 /** The part of `BackgroundWork` that the callbacks of an app use. */
-export type LateCallHandler = Pick<BackgroundWork, 'calledLate'>;
+export type LateCallHandler = Pick<BackgroundWork, 'calledLate' | 'watchEmitter'>;
 
 export class BackgroundWork {
   readonly #active: () => readonly string[];
   readonly #warn: (message: string) => void;
   /** How many waits have timed out for each kind of resource. */
   readonly #timeouts = new Map<string, number>();
+  /** The resources that were active before the app loaded. They are not the app's. */
+  #beforeLoad: readonly string[] | undefined;
   /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
   #lateCall: Error | undefined;
+  #emitter: WeakRef<object> | undefined;
   readonly #requests = new UnlistedRequests();
+  readonly #connections = new AppConnections();
 
   constructor({ active, warn }: BackgroundWorkOptions) {
     // Bun does not have this function.
@@ -47,6 +58,8 @@ export class BackgroundWork {
 
   /** Call this before the app loads, because attempts may use the work that it starts then. */
   beforeLoad(): void {
+    this.#beforeLoad ??= this.#active();
+    this.#connections.track();
     this.#requests.start();
   }
 
@@ -57,6 +70,7 @@ export class BackgroundWork {
    */
   async begin(): Promise<void> {
     this.#lateCall = undefined;
+    this.#emitter = undefined;
     this.#before = this.#active();
     for (let same = 0; same < STABLE_SAMPLES;) {
       await sleep(1);
@@ -65,6 +79,11 @@ export class BackgroundWork {
       this.#before = lasting;
     }
     this.#requests.start();
+  }
+
+  /** Once `map` has ended, only the functions that emit its pairs may refer to `emitter`. */
+  watchEmitter(emitter: object): void {
+    this.#emitter = new WeakRef(emitter);
   }
 
   /**
@@ -77,33 +96,59 @@ export class BackgroundWork {
   }
 
   /**
-   * Resolves when the background work has ended, and rejects if it emitted a pair. The wait is
-   * shorter than `stalledMs`, after which the attempt would count as stalled.
+   * Resolves when the background work has ended. Rejects if it has emitted a pair, or can still emit
+   * one after the wait. The wait is shorter than `stalledMs`, after which the attempt would count as
+   * stalled.
    */
   async ended(stalledMs: number): Promise<void> {
     const endMs = performance.now() + Math.min(WAIT_MS_MAX, stalledMs / 2);
+    const isConnectionInUse = this.#connections.watchUse();
+    const workSince = (before: readonly string[]): string[] => {
+      const kinds = [...without(this.#active(), before), ...this.#requests.pending()];
+      return kinds.filter((kind) => !CONNECTION_KINDS.has(kind) || isConnectionInUse());
+    };
     // One turn of the event loop settles all promises that wait only for other promises.
     await nextTurn();
-    while (this.#lateCall === undefined && this.#pending().length > 0) {
-      if (performance.now() > endMs) {
-        const kinds = [...new Set(this.#pending())];
-        for (const kind of kinds) this.#timeouts.set(kind, (this.#timeouts.get(kind) ?? 0) + 1);
-        this.#warn(
-          `the app is still running background work (${kinds.join(', ')}); if that work calls ` +
-            'emit, await the work, because a late pair fails the job or is lost',
-        );
-        break;
-      }
-      await sleep(POLL_MS);
-    }
+    const unfinished = await this.#waitFor(endMs, 1, () => {
+      return workSince(this.#before).filter((it) => (this.#timeouts.get(it) ?? 0) < TIMEOUTS_MAX);
+    });
+    // Each poll costs a garbage collection, so these polls back off.
+    const emitting = await this.#waitFor(endMs, 2, () => {
+      const kinds = [...workSince(this.#before), ...workSince(this.#beforeLoad ?? this.#before)];
+      return kinds.length > 0 && this.#canEmit() ? kinds : [];
+    });
     this.#requests.stop();
     if (this.#lateCall !== undefined) throw this.#lateCall;
+    if (emitting.length > 0) {
+      throw new AppError(
+        `map has ended, but work that it started (${emitting.join(', ')}) can still call emit; ` +
+          'await that work in map, for example with for…of instead of forEach(async …), and keep ' +
+          'no reference to emit after map returns',
+      );
+    }
+    if (unfinished.length === 0) return;
+    for (const kind of unfinished) this.#timeouts.set(kind, (this.#timeouts.get(kind) ?? 0) + 1);
+    this.#warn(
+      `the app is still running background work (${unfinished.join(', ')}); await or stop that ` +
+        'work, because the job does not wait for it any longer',
+    );
   }
 
-  /** Lists the resources that were created during the attempt and are still active. */
-  #pending(): readonly string[] {
-    const kinds = [...without(this.#active(), this.#before), ...this.#requests.pending()];
-    return kinds.filter((kind) => (this.#timeouts.get(kind) ?? 0) < TIMEOUTS_MAX);
+  /** Polls until `pending` lists nothing. Returns the kinds of resources that are left at `endMs`. */
+  async #waitFor(endMs: number, backoff: number, pending: () => string[]): Promise<string[]> {
+    for (let pollMs = POLL_MS; this.#lateCall === undefined; pollMs *= backoff) {
+      const kinds = pending();
+      const leftMs = endMs - performance.now();
+      if (kinds.length === 0 || leftMs < 0) return [...new Set(kinds)];
+      await sleep(Math.min(pollMs, leftMs + 1));
+    }
+    return [];
+  }
+
+  #canEmit(): boolean {
+    if (this.#emitter === undefined) return false;
+    collectGarbage();
+    return this.#emitter.deref() !== undefined;
   }
 }
 

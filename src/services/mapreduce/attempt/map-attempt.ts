@@ -79,6 +79,7 @@ export async function runMapAttempt(
   const skipper = new RecordSkipper(output, job, attempt.task.index);
   const skipsRecords = job.skipBadRecords && app.granularity !== 'files';
   const runner = new MapRunner(context, skipsRecords ? skipper : output, attempt.skip);
+  context.backgroundWork.watchEmitter(runner);
   for (const split of attempt.task.splits) {
     progress.beginInput(split.input);
     output.beginFile(split.file);

@@ -3,8 +3,7 @@
  * clerks' entries directly to the server's state, so that only the server is measured: heap and
  * buffers after two garbage collections.
  */
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+
 import {
   decodeGot,
   encodeAppend,
@@ -22,6 +21,7 @@ import {
   encodeCommands,
   encodeOpenSession,
 } from '../../../../actors/rsm/wire.js';
+import { collectGarbage } from '../../../runtime/platform/collect-garbage.js';
 import type { Outcome, RunnableTest } from './suite.js';
 
 const MIB = 1024 * 1024;
@@ -75,15 +75,9 @@ class Server {
   }
 }
 
-let collect: (() => void) | undefined;
-
 function usedBytes(): number {
-  if (collect === undefined) {
-    setFlagsFromString('--expose-gc');
-    collect = runInNewContext('gc') as () => void;
-  }
-  collect();
-  collect();
+  collectGarbage();
+  collectGarbage();
   const { heapUsed, arrayBuffers } = process.memoryUsage();
   return heapUsed + arrayBuffers;
 }
