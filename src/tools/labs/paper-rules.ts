@@ -54,6 +54,15 @@ const RULES: Readonly<Record<string, PaperRule>> = {
     source: 'Figure 2, §5.1',
     says: "A server's currentTerm never decreases.",
   },
+  S12: {
+    name: 'Persistent State',
+    source: 'Figure 2, State',
+    says: 'A server stores currentTerm, votedFor and its log before it responds.',
+    check:
+      'that a server persists each vote before it replies, even if its term has not changed; that ' +
+      'a candidate counts only votes of its current term; and that a leader steps down when it ' +
+      'sees a newer term',
+  },
   liveness: {
     name: 'Availability',
     source: 'Raft §2, §5.6',
@@ -70,7 +79,6 @@ const SOURCES: Readonly<Record<string, string>> = {
   S8: 'Figure 2, RequestVote',
   S9: 'Figure 2, State',
   S11: 'Figure 2, All Servers',
-  S12: 'Figure 2, State',
   S27: 'Figure 2, State',
 };
 

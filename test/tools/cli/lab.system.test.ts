@@ -1,4 +1,5 @@
 /** `conclave lab` and `conclave playground FILE`, as a student uses them in an empty folder. */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,10 +7,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file } from 'tap';
 import { skeletonFor } from '../../../src/tools/cli/lab/skeleton.js';
+import { violationOf } from '../../../src/tools/labs/failures.js';
+import { searchSeeds } from '../../../src/tools/labs/search/search-test.js';
 import { ROOT } from '../../docs/documents.js';
 import { HAS_REPEATS, repeatTest, scaledTest, test } from '../../repeats.js';
 import { TSC } from '../../suites.js';
-import { EXAMPLE, edited, guidedRaft, unusualRaft } from '../labs/own/rafts.js';
+import { EXAMPLE, edited, guidedRaft, load, testOf, unusualRaft } from '../labs/own/rafts.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
 
@@ -121,4 +124,13 @@ test('the command and the playground find the same failure', {
   await shown('#panel-events', '<b>won');
   t.ok(await page.locator('#tab-chart').isHidden(), 'a Raft without XState has no chart');
   await page.close();
+});
+
+test('--json names every failing seed of a search', slow, async (t) => {
+  save(COUNTS_TWICE);
+  const { searches } = JSON.parse((await lab('3A/Search raft.ts --seeds 1..40 --json')).stdout);
+  const search = testOf(await load({ 'raft.ts': COUNTS_TWICE }), 'A/Search');
+  const seeds = searchSeeds(search).filter((seed) => seed <= 40 && violationOf(search, { seed }));
+  t.ok(seeds.length > 1);
+  t.same(searches, [{ lab: '3A', runs: 40, failedSeed: seeds[0], failedSeeds: seeds }]);
 });

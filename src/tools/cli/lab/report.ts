@@ -21,6 +21,14 @@ export interface FailedRun {
   readonly outcome: Outcome;
 }
 
+interface SearchSummary {
+  readonly lab: string;
+  readonly runs: number;
+  /** The first of `failedSeeds`. */
+  readonly failedSeed: number | undefined;
+  readonly failedSeeds: readonly number[];
+}
+
 /** The report of a user's Raft lists this many failing seeds of each test. */
 const SEEDS_SHOWN = 3;
 
@@ -29,7 +37,7 @@ export class Report {
   readonly #plan: Plan;
   readonly #output: Output;
   readonly #tests: { test: string; runs: number; failedSeeds: number[] }[] = [];
-  readonly #searches: { lab: string; runs: number; failedSeed: number | undefined }[] = [];
+  readonly #searches: SearchSummary[] = [];
   /** The first run with each distinct failure of the searches. */
   #distinct: FailedSeed[] = [];
   #story: object | undefined;
@@ -97,7 +105,8 @@ export class Report {
     if (this.#searches.length === 0)
       output.print(output.colours.bold('Search for bugs, stricter than the course'));
     const lab = labOf(test).id;
-    this.#searches.push({ lab, runs, failedSeed: first?.seed });
+    const failedSeeds = failed.map(({ seed }) => seed);
+    this.#searches.push({ lab, runs, failedSeed: first?.seed, failedSeeds });
     const more = failed.length > 1 ? `, and ${failed.length - 1} more in ${runs} runs` : '';
     const result = first
       ? `${first.invariant === TOOL_LIMIT ? 'a limit' : 'a failure'} with seed ${first.seed}${more}`

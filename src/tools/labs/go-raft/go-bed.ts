@@ -83,7 +83,7 @@ class GoBed implements RaftBed {
     this.#servers = new UserServers(world.sim);
     if (plan.isSearch && hasPauses(Number(world.sim.kernel.seed)))
       this.pauses = new GoPauses(world.sim);
-    const { lab, checker } = userLab(world, plan, options, {
+    const { lab, checker, votes } = userLab(world, plan, options, {
       traffic: this.#countTraffic(world.traffic),
       kill: (name) => {
         const killed = world.kill(name);
@@ -107,7 +107,7 @@ class GoBed implements RaftBed {
     };
     if (!plan.isSearch) watchHandlers(world.sim);
     const emptyDisk = { state: NO_BYTES, snapshot: NO_BYTES };
-    this.#servers.spawn(lab.names, emptyDisk, (...start) => this.#boot(...start));
+    this.#servers.spawn(lab.names, emptyDisk, votes, (...start) => this.#boot(...start));
   }
 
   /** A server whose `GetState` has been blocked for long does not count as a leader. */
@@ -152,7 +152,7 @@ class GoBed implements RaftBed {
       printed: (text) => {
         if (text.startsWith('labgob ')) this.#gobWarning ??= outputLines(text)[0];
       },
-      stepped: this.#stepChecker(name),
+      stepped: this.#stepChecker(context),
       serve: (effect) => this.#service.handle(server, effect),
     });
   }
@@ -173,7 +173,7 @@ class GoBed implements RaftBed {
   }
 
   /** The checker gets only answers that `GetState` and `Start` have given without waiting. */
-  #stepChecker(name: string): GoServerContext['stepped'] {
+  #stepChecker({ name, votes }: UserServerContext<GoDisk>): GoServerContext['stepped'] {
     let known: OwnState = INITIAL_STATE;
     return (state, started) => {
       const hasPause = this.#servers.latest.get(name)?.hasPause;
@@ -181,6 +181,7 @@ class GoBed implements RaftBed {
       const isTorn = hasPause && known.isLeader && state?.isLeader && state.term > known.term;
       if (state === undefined || isTorn) return this.#checker?.stateUnknown(name);
       this.#checker?.stepped(name, { kind: 'other', text: '' }, known, state);
+      if (!hasPause) votes?.stepped(name, state);
       known = state;
       for (const result of started) {
         if (state.isLeader && result.isLeader && result.term === state.term)

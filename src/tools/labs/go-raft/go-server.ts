@@ -128,6 +128,7 @@ export class GoServer implements Program {
     for (const input of inputs) {
       if (input.type === 'message') {
         const { envelope } = input;
+        this.#context.votes?.received(this.#context.name, envelope.from);
         this.#step({ kind: 'message', envelope }, () => go.send(...this.#rpc.received(envelope)));
       } else if (input.type === 'noReply') {
         const [rpc, delivery] = this.#rpc.lost(input);
@@ -292,9 +293,14 @@ export class GoServer implements Program {
   #perform(effect: GoEffect): void {
     const context = this.#context;
     try {
-      if (effect.type === 'send') this.#sim.ports.router.send(effect.message);
-      else if (effect.type === 'save') {
+      if (effect.type === 'send') {
+        context.votes?.sent(context.name, effect.message.to);
+        this.#sim.ports.router.send(effect.message);
+      } else if (effect.type === 'save') {
         this.#sim.failpoint();
+        const { state } = context.disk;
+        if (state.length !== effect.state.length || state.some((it, at) => it !== effect.state[at]))
+          context.votes?.persisted(context.name);
         context.disk.state = effect.state;
         context.disk.snapshot = effect.snapshot;
       } else if (effect.type === 'answer') {

@@ -53,7 +53,7 @@ class OwnBed implements RaftBed {
     this.#sim = world.sim;
     this.#module = module;
     this.#servers = new UserServers(world.sim);
-    const { lab, checker } = userLab(world, plan, options, {
+    const { lab, checker, votes } = userLab(world, plan, options, {
       propose: (name, command) => this.#propose(name, decodeCommand(command)),
       status: (name) => Pending.of(labStatus(this.#servers.stateOf(name))),
       savedBytes: (name) => encodedSize(this.#servers.disks.get(name)?.state),
@@ -63,7 +63,7 @@ class OwnBed implements RaftBed {
     this.#checker = checker;
     this.#service = new OwnService(lab, plan.snapshotEvery ?? 0);
     const emptyDisk = { state: undefined, snapshot: undefined };
-    this.#servers.spawn(lab.names, emptyDisk, (...start) => this.#boot(...start));
+    this.#servers.spawn(lab.names, emptyDisk, votes, (...start) => this.#boot(...start));
   }
 
   stateOf(server: number): ServerState | undefined {
@@ -82,6 +82,7 @@ class OwnBed implements RaftBed {
       apply: (effect) => this.#apply(server, effect),
       stepped: (cause, before, after) => {
         this.#checker?.stepped(name, cause, before.ownRaft, after.ownRaft);
+        context.votes?.stepped(name, after.ownRaft);
         if (cause.kind !== 'start' || !cause.result?.isLeader) return;
         const { term, index } = cause.result;
         this.#indexes.set(`${term}.${index}`, this.#service.started(server, cause.command, index));

@@ -10,7 +10,7 @@ import type { Command, Raft } from './interface.js';
 import { placeOf, problemOf } from './misuse.js';
 import type { ScopeOwner } from './module-scope.js';
 import { INITIAL_STATE, isCount, type OwnSnapshot, readState } from './own-state.js';
-import { brief, typeOf } from './plain-data.js';
+import { brief, isUnchanged, typeOf } from './plain-data.js';
 import type { RaftModule } from './raft-module.js';
 import { ReplyDetector } from './reply-detector.js';
 import { type Effect, type HostContext, ServerHost, type Timer } from './server-host.js';
@@ -119,6 +119,7 @@ export class OwnServer implements Program {
 
   #receive({ from, kind, payload }: Envelope): void {
     const message = decodeOwnMessage(payload);
+    this.#context.votes?.received(this.#context.name, from);
     if (kind === KINDS.request) this.#replies.requested(from, this.#context.now());
     // The receiver may change its copy, and a story must show the message as it arrived.
     const given = this.#sim.observe === undefined ? message : decodeOwnMessage(payload);
@@ -202,6 +203,7 @@ export class OwnServer implements Program {
           const { to, message } = effect;
           const isReply = this.#replies.isReply(to, typeOf(message), context.now(), cause);
           const kind = isReply ? KINDS.reply : KINDS.request;
+          context.votes?.sent(context.name, to);
           this.#sim.ports.router.send({
             to,
             kind,
@@ -209,6 +211,8 @@ export class OwnServer implements Program {
           });
         } else if (effect.type === 'persist') {
           this.#sim.failpoint();
+          if (context.votes && !isUnchanged(effect.disk.state, context.disk.state))
+            context.votes.persisted(context.name);
           Object.assign(context.disk, effect.disk);
         } else if (effect.type !== 'log') {
           const call = context.apply(effect);

@@ -11,6 +11,7 @@ import type { ServerState } from '../raft/raft-test.js';
 import type { SimWorld } from '../sim-world.js';
 import type { StartResult } from './own-server.js';
 import { SafetyChecker } from './safety-checker.js';
+import { VoteChecker } from './vote-checker.js';
 
 /** The time of a message. The schedules of the search expect a command to take as long. */
 export const HOP_MICROS = 1000;
@@ -31,7 +32,7 @@ export function userLab(
   plan: RaftLabPlan,
   { checksInvariants }: BedOptions,
   { indexOf, ...calls }: DirectCalls,
-): { lab: RaftLab; checker: SafetyChecker | undefined } {
+): { lab: RaftLab; checker: SafetyChecker | undefined; votes: VoteChecker | undefined } {
   const { sim, random, network, traffic, isExact } = world;
   sim.kernel.fingerprint = () => sim.violations.slice(0, 1).map(failureKind).join();
   const direct: LabWorld = {
@@ -51,8 +52,10 @@ export function userLab(
   const links = new LabNetwork(network, networkOf(plan));
   const lab = new RaftLab(direct, links, serverNames(plan), indexOf);
   lab.clientPauseMillis = CLIENT_PAUSE_MILLIS;
-  const checker = new SafetyChecker(lab.majority, (id, detail) => failOnce(sim, id, detail));
-  return { lab, checker: checksInvariants ? checker : undefined };
+  if (!checksInvariants) return { lab, checker: undefined, votes: undefined };
+  const fail = (invariant: string, detail: string): void => failOnce(sim, invariant, detail);
+  const votes = plan.needsPersistence ? new VoteChecker(lab, fail) : undefined;
+  return { lab, checker: new SafetyChecker(lab.majority, fail), votes };
 }
 
 /** Only the first failure counts, because the others follow from it. */

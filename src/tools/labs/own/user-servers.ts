@@ -3,11 +3,14 @@ import type { Micros } from '../../../../actors/ports.js';
 import type { Simulation } from '../../sim/index.js';
 import type { Program, ProgramHost } from '../../sim/program.js';
 import type { OwnSnapshot, OwnState } from './own-state.js';
+import type { VoteChecker } from './vote-checker.js';
 
 export interface UserServerContext<Disk> {
   readonly name: string;
   readonly servers: readonly string[];
   readonly disk: Disk;
+  /** The server reports its messages and its writes to this checker. */
+  readonly votes: VoteChecker | undefined;
   /** Returns the simulator's time. A server's own clock may be slow. */
   now(): Micros;
   hasFailed(): boolean;
@@ -28,6 +31,7 @@ export class UserServers<Server extends Program, Disk extends object> {
   spawn(
     servers: readonly string[],
     emptyDisk: Disk,
+    votes: VoteChecker | undefined,
     boot: (server: number, host: ProgramHost, context: UserServerContext<Disk>) => Server,
   ): void {
     const sim = this.#sim;
@@ -39,6 +43,7 @@ export class UserServers<Server extends Program, Disk extends object> {
           name,
           servers,
           disk,
+          votes,
           now: () => sim.now,
           hasFailed: () => sim.violations.length > 0,
           narrate: (text) => sim.narrate(name, text),

@@ -28,6 +28,8 @@ export interface RaftLabPlan {
   readonly unreliable?: boolean;
   /** In a search, the seed also chooses the built-in Raft's options, and Go's call timeouts. */
   readonly isSearch?: boolean;
+  /** True from part C on. A user's Raft need not persist anything in the earlier parts. */
+  readonly needsPersistence?: boolean;
   /** It makes sense in real time too: it counts no calls, and needs no index before a commit. */
   readonly onThreads?: boolean;
 }

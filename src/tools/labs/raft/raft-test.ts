@@ -59,7 +59,7 @@ export interface RaftTest extends LabTest {
 export function testOn(raft: RaftUnderTest, test: Omit<RaftTest, 'lab' | 'scenario'>): RaftTest {
   const { part, name, plan, script } = test;
   const start = (world: SimWorld, options: BedOptions) => {
-    const { lab } = raft.start(world, plan, options);
+    const { lab } = raft.start(world, { ...plan, needsPersistence: part >= 'C' }, options);
     return { script: script(lab), operations: () => lab.committed };
   };
   const scenario = { name: `${raft.prefix}/${part}/${name}` };

@@ -61,7 +61,8 @@ export function searchesOf(raft: RaftUnderTest): LabTest[] {
         start: (world, options, { nodes: servers }) => {
           const random = world.sim.stream(`search.${part}`);
           const snapshotEvery = features.hasSnapshots ? random.uniform(2, 5) : 0;
-          const bed = raft.start(world, { servers, snapshotEvery, isSearch: true }, options);
+          const plan = { servers, snapshotEvery, needsPersistence: features.hasRestarts };
+          const bed = raft.start(world, { ...plan, isSearch: true }, options);
           const holdsVotes = raft.repliesOnce === true && part === 'A';
           const faults = new FaultInjector(bed, world.sim);
           const script = search(faults, world.sim, random, { ...features, holdsVotes });

@@ -195,6 +195,21 @@ const SITE_MISTAKES: Readonly<Record<string, GoMistake>> = {
 
 const FAULT_MISTAKES: Readonly<Record<string, GoMistake>> = {
   'forgets-vote': { caught: ['C/Search', 61, TWO_LEADERS], fault: /restarts/ },
+  'persists-vote-only-with-term': {
+    adds: [
+      [
+        'election',
+        'isCurrent := rf.observe(args.Term)',
+        `own := rf.termAt(rf.lastIndex())
+        isAhead := args.LastLogTerm > own || args.LastLogTerm == own && args.LastLogIndex >= rf.lastIndex()
+        if args.Term == rf.term && rf.votedFor == nobody && isAhead {
+          rf.votedFor, reply.VoteGranted, reply.Term = args.Candidate, true, rf.term
+          return
+        }`,
+      ],
+    ],
+    caught: ['C/Search', 63, /without a majority of persisted votes/],
+  },
   'counts-old-votes': { caught: ['A/Search', 9, TWO_LEADERS], fault: /true\), sent at/ },
   'always-truncates': {
     adds: [['raft', 'rf.announce()', 'rf.broadcast()']],

@@ -62,6 +62,25 @@ export const CHECK_MISTAKES: readonly CheckMistake[] = [
     ['state, context.snapshot', "state, 'x'"],
   ],
   [/was given the snapshot of/, 'D/Search', 1, [INSTALL, 'index: lastIncludedIndex + 1, snapshot']],
+  // A vote is persisted only together with a newer term.
+  [
+    /without a majority of persisted votes/,
+    'C/Search',
+    22,
+    ['const { term } = message;', '$& host.hasNewTerm = term > server().currentTerm;'],
+    [
+      'persist: ({ context }) => {',
+      "persist: ({ context, event }) => { if (event.type === 'RequestVote' && !context.host.hasNewTerm) return;",
+    ],
+  ],
+  // A voter replies before it persists the term and the vote.
+  [
+    /without a majority of persisted votes: s\d and s\d gave no vote, or replied before/,
+    'C/Persist1',
+    1,
+    ["newerTerm: { actions: ['adoptTerm', 'persist'] }", "newerTerm: { actions: 'adoptTerm' }"],
+    ["'persist', 'answerVote'", "'answerVote', 'persist'"],
+  ],
   // Only a server that stays down shows these two.
   [
     /no leader, although a majority is connected$/,
