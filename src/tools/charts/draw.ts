@@ -3,7 +3,8 @@
 import type { AnyStateMachine } from 'xstate';
 import { chartModel } from '../../runtime/chart-model/extract.js';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
-import { checkOptions, STRING } from '../../runtime/support/misspelt.js';
+import { usage } from '../../runtime/support/errors.js';
+import { checkCallOptions, STRING } from '../../runtime/support/misspelt.js';
 import { toDot } from './dot.js';
 import { toGallery } from './gallery.js';
 import { toJson } from './json.js';
@@ -48,8 +49,8 @@ const VIEWS: Readonly<Record<string, Drawer>> = {
 
 /**
  * Draws any XState 5 machine, without starting it. The text ends with a newline. Rejects with a
- * `TypeError` if the value is not such a machine, or if the format or view is unknown. The formats
- * `svg` and `html` reject with `INPUT` if the machine has more than 500 states.
+ * `TypeError` if the value is not such a machine, and with `USAGE` for an unknown or invalid
+ * option. The formats `svg` and `html` reject with `INPUT` if the machine has more than 500 states.
  *
  * @example
  * const machine = createMachine({ initial: 'a', states: { a: { after: { 2000: 'b' } }, b: {} } });
@@ -59,9 +60,9 @@ export async function drawMachine(
   machine: AnyStateMachine,
   options: DrawOptions = {},
 ): Promise<string> {
-  checkOptions('drawMachine', options, { format: 0, view: 0, name: STRING });
-  const { name } = options;
-  return drawModel(chartModel(name === undefined ? machine : { name, machine }), options);
+  checkCallOptions('drawMachine', options, { format: 0, view: 0, name: STRING });
+  const { format = 'svg', view = 'overview', name } = options;
+  return drawModel(chartModel(name === undefined ? machine : { name, machine }), { format, view });
 }
 
 export async function drawModel(
@@ -81,5 +82,5 @@ export async function drawModel(
 
 function chosen(option: string, value: string, drawers: Readonly<Record<string, Drawer>>): Drawer {
   if (Object.hasOwn(drawers, value)) return drawers[value] as Drawer;
-  throw new TypeError(`there is no ${option} '${value}'; use ${Object.keys(drawers).join(', ')}`);
+  throw usage(`there is no ${option} '${value}'; use ${Object.keys(drawers).join(', ')}`);
 }

@@ -1,6 +1,6 @@
 /** Computes the positions of everything in an overview. */
 
-import { BOOLEAN, checkOptions } from '../../runtime/support/misspelt.js';
+import { BOOLEAN, checkCallOptions } from '../../runtime/support/misspelt.js';
 import { eventListOf, FOLDING, placeEvents } from './event-list.js';
 import { boundsOf, type Point, type Rect, type Size } from './geometry.js';
 import { extentOf, layoutOnGrid } from './grid-layout.js';
@@ -79,7 +79,7 @@ export async function layoutOverview(
   options: OverviewLayoutOptions = {},
 ): Promise<OverviewLayout> {
   const rules = { badges: 0, foldEvents: BOOLEAN, keepEvents: 0, size: 0 };
-  checkOptions('layoutOverview', options, rules);
+  checkCallOptions('layoutOverview', options, rules);
   return layoutWith(overview, options);
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { isInside } from '../../runtime/chart-model/paths.js';
-import { BOOLEAN, checkOptions } from '../../runtime/support/misspelt.js';
+import { BOOLEAN, checkCallOptions } from '../../runtime/support/misspelt.js';
 import { n, type Point, pair, type Rect } from './geometry.js';
 import type { OverviewArrow, OverviewState } from './overview.js';
 import {
@@ -42,7 +42,7 @@ export interface SvgOptions {
  * writeFileSync('raft.svg', overviewSvg(await layoutOverview(overviewOf(model))));
  */
 export function overviewSvg(layout: OverviewLayout, options: SvgOptions = {}): string {
-  checkOptions('overviewSvg', options, { embedded: BOOLEAN });
+  checkCallOptions('overviewSvg', options, { embedded: BOOLEAN });
   const { embedded = false } = options;
   const { overview, origin, width, height } = layout;
   const states = new Map(

@@ -26,7 +26,7 @@ import {
   targetsOf,
 } from '../../runtime/chart-model/model.js';
 import { isInside } from '../../runtime/chart-model/paths.js';
-import { checkOptions, ValueRule } from '../../runtime/support/misspelt.js';
+import { checkCallOptions, ValueRule } from '../../runtime/support/misspelt.js';
 
 /**
  * The states and arrows of a chart's overview. Parents come before their children in `states`.
@@ -129,7 +129,7 @@ interface Link {
  * console.log(overview.states.map(({ path }) => path));
  */
 export function overviewOf({ name, root }: ChartModel, options: OverviewOptions = {}): Overview {
-  checkOptions('overviewOf', options, OPTION_RULES);
+  checkCallOptions('overviewOf', options, OPTION_RULES);
   const tree = new VisibleTree(root, options);
   const summaryOf = summarizer(root);
   const links = statesOf(root).flatMap((owner) => {

@@ -16,6 +16,7 @@ import { FULL_BATCH_BYTES } from '../../runtime/storage/log/pending-batches.js';
 import type { StoredSnapshots } from '../../runtime/storage/log/snapshot-files.js';
 import type { SyncMeter } from '../../runtime/storage/log/sync-meter.js';
 import { ConclaveError, isDiskFull, messageOf } from '../../runtime/support/errors.js';
+import { checkOptions } from '../../runtime/support/misspelt.js';
 import type { FileFault } from './file-faults.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
 import {
@@ -172,7 +173,9 @@ export class SimDisk {
   }
 
   /** Changes the given fault settings. They also apply to a sync in flight. */
-  setFaults({ isHung, ...faults }: Partial<DiskFaults>): void {
+  setFaults(changes: Partial<DiskFaults>): void {
+    checkOptions('setFaults', changes, GOOD_DISK);
+    const { isHung, ...faults } = changes;
     Object.assign(this.#disk.faults, faults);
     if (isHung === undefined) return;
     this.#isHung = isHung;

@@ -10,6 +10,7 @@ import { MAILBOX_INPUTS_MAX } from '../../runtime/router/overflow.js';
 import { isCorruption } from '../../runtime/storage/corruption.js';
 import type { Crc32 } from '../../runtime/storage/log/crc32.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import type { ActorRecording } from '../../runtime/trace/actor-recording.js';
 import type { ExitReason } from '../../runtime/trace/record.js';
 import { SimClock } from './clock.js';
@@ -35,6 +36,22 @@ export interface SpawnOptions extends IncarnationOptions, Pick<SimDiskOptions, '
   /** If set, an exception in the actor is not a violation. A disk failure is never a violation. */
   readonly mayThrow?: boolean;
 }
+
+export const SPAWN_OPTIONS: NamesOf<SpawnOptions> = {
+  input: 0,
+  ports: 0,
+  mailboxCapacity: 0,
+  turnInputsMax: 0,
+  observe: 0,
+  files: 0,
+  isRecorded: 0,
+  requestNumbers: 0,
+  meter: 0,
+  thread: 0,
+  repairsFiles: 0,
+  restartMicros: 0,
+  mayThrow: 0,
+};
 
 /** The simulator services that an actor needs. */
 export interface SimHost {
@@ -168,6 +185,7 @@ export class SimActor implements Receiver, DiskOwner {
    * @internal
    */
   startWith(binding: ActorBinding, options: SpawnOptions): SimActor {
+    checkOptions('startWith', options, SPAWN_OPTIONS);
     this.#binding = binding;
     this.#options = options;
     this.start();

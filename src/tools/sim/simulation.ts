@@ -17,7 +17,7 @@ import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
 import type { SimDisk } from './disk.js';
 import { type Invariant, Kernel, type KernelOptions, type Violation } from './kernel.js';
 import type { ProgramFactory } from './program.js';
-import { SimActor, type SimHost, type SpawnOptions } from './sim-actor.js';
+import { SimActor, type SimHost, SPAWN_OPTIONS, type SpawnOptions } from './sim-actor.js';
 import type { Crash } from './simulated-disk.js';
 import {
   type Flight,
@@ -124,6 +124,7 @@ export class Simulation {
 
   /** Starts an actor under a new name, now. */
   spawn(name: Address, binding: ActorBinding, options: SpawnOptions = {}): SimActor {
+    checkOptions('spawn', options, SPAWN_OPTIONS);
     this.#claim(name);
     for (const watcher of this.#spawnWatchers) watcher(binding);
     return this.#start(name, binding, options);
