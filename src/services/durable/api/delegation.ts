@@ -132,8 +132,7 @@ export async function delegate(
     const view = await read(store, key).catch(() => undefined);
     if (view === undefined || [record, TAKEN, ''].includes(view.record)) return false;
     const { error } = decode(view.record) as Outcome;
-    // A worker of 0.9.0 reports `NOT_FOUND` after it has skipped the only creating message.
-    if (error === undefined || (call.type === 'skip' && error.code === 'NOT_FOUND')) return true;
+    if (error === undefined) return true;
     throw instanceError(target, error.code, error.message);
   });
   if (isDone) return readAfter(store, target, call);
