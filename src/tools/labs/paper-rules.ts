@@ -59,9 +59,9 @@ const RULES: Readonly<Record<string, PaperRule>> = {
     source: 'Figure 2, State',
     says: 'A server stores currentTerm, votedFor and its log before it responds.',
     check:
-      'that a server persists each vote before it replies, even if its term has not changed; that ' +
-      'a candidate counts only votes of its current term; and that a leader steps down when it ' +
-      'sees a newer term',
+      'that a server persists each vote before it replies, even if its term has not changed; ' +
+      'that a candidate counts only votes of its current term; and that a leader steps down when ' +
+      'it sees a newer term',
   },
   liveness: {
     name: 'Availability',

@@ -4,8 +4,8 @@ import { test } from 'tap';
 import { mapReduce } from '../../../src/services/mapreduce/job/job.js';
 
 /**
- * The interval stands for an idle connection on which a server pushes a message. It runs the callback
- * after the first `reduce` has begun, so the attempt of `map` has succeeded by then.
+ * The interval stands for an idle connection on which a server pushes a message. It runs the
+ * callback after the first `reduce` has begun, so the attempt of `map` has succeeded by then.
  */
 const appThat = (late: string): string => `
   import { existsSync, writeFileSync } from 'node:fs';

@@ -3,10 +3,10 @@
  * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
  * end, and fails if the work throws or emits late.
  *
- * Work that outlasts the wait fails the job if it can still emit. It cannot if the garbage collector
- * has freed the attempt's `emit`, so a timer of a connection pool does no harm. An idle connection
- * is not work at all. `late-calls.ts` handles the calls that come from such a connection, or from a
- * timer that does not keep the thread alive.
+ * Work that outlasts the wait fails the job if it can still emit. The work cannot emit if the
+ * garbage collector has freed the attempt's `emit`, so a timer of a connection pool does no harm.
+ * An idle connection is not work at all. `late-calls.ts` handles the calls that come from such a
+ * connection, or from a timer that does not keep the thread alive.
  */
 import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
 import { collectGarbage } from '../../../runtime/platform/collect-garbage.js';
@@ -19,8 +19,8 @@ import { UnlistedRequests } from './unlisted-requests.js';
 /** Work that never ends, such as an interval, delays an attempt by at most this long. */
 const WAIT_MS_MAX = 5_000;
 /**
- * After this many timeouts, attempts wait for a kind of resource only while it can emit. An app that
- * starts an interval in each attempt would otherwise delay all of them.
+ * After this many timeouts, attempts wait for a kind of resource only while it can emit. An app
+ * that starts an interval in each attempt would otherwise delay all of them.
  */
 const TIMEOUTS_MAX = 2;
 const POLL_MS = 2;
@@ -96,9 +96,9 @@ export class BackgroundWork {
   }
 
   /**
-   * Resolves when the background work has ended. Rejects if it has emitted a pair, or can still emit
-   * one after the wait. The wait is shorter than `stalledMs`, after which the attempt would count as
-   * stalled.
+   * Resolves when the background work has ended. Rejects if it has emitted a pair, or can still
+   * emit one after the wait. The wait is shorter than `stalledMs`, after which the attempt would
+   * count as stalled.
    */
   async ended(stalledMs: number): Promise<void> {
     const endMs = performance.now() + Math.min(WAIT_MS_MAX, stalledMs / 2);
@@ -134,7 +134,7 @@ export class BackgroundWork {
     );
   }
 
-  /** Polls until `pending` lists nothing. Returns the kinds of resources that are left at `endMs`. */
+  /** Polls until `pending` lists nothing. Returns the kinds that are left at `endMs`. */
   async #waitFor(endMs: number, backoff: number, pending: () => string[]): Promise<string[]> {
     for (let pollMs = POLL_MS; this.#lateCall === undefined; pollMs *= backoff) {
       const kinds = pending();
