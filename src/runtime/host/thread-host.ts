@@ -4,6 +4,7 @@
  * delayed messages.
  */
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Address, Micros } from '../../../actors/ports.js';
 import type { ThreadRouter } from '../router/thread-router.js';
 import { longTask } from '../support/long-task.js';
@@ -143,9 +144,10 @@ export class ThreadHost {
     clearTimeout(this.#timer);
   }
 
-  readonly #onImmediate = (): void => {
+  /** A turn must not inherit the asynchronous context of the code that has woken the loop. */
+  readonly #onImmediate = AsyncLocalStorage.bind((): void => {
     if (this.#isScheduled) this.#run();
-  };
+  });
 
   #run(): void {
     if (this.#isDead || this.#stall === 'polling') return;

@@ -20,6 +20,7 @@ import { ConclaveError } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
 import { type CallDriver, Calls } from './calls/calls.js';
 import type { SystemActor } from './define.js';
+import { FatalWork } from './fatal-work.js';
 import {
   ACTOR_COUNTERS,
   type ActorQueries,
@@ -91,6 +92,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   readonly spec: SystemActor;
   readonly host: Host;
   readonly outbox = new Outbox();
+  readonly fatalWork: FatalWork | undefined;
   readonly running = new Map<Invoke, RunningInvoke>();
   readonly settled: InstanceDriver['settled'] = new Map();
   /** While the pacer runs a batch, this list gets the receiver of each message. */
@@ -122,6 +124,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   constructor({ spec, host, context, ports, onStep }: DriverParts<Host>) {
     this.spec = spec;
     this.host = host;
+    this.fatalWork = host.workMarks && new FatalWork(host.workMarks);
     this.context = context;
     this.ports = ports;
     this.onStep = onStep;
@@ -424,7 +427,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       names: host.names,
       outbox,
       spec,
-      marks: host.callMarks,
+      fatalWork: this.fatalWork,
       isRestart: this.context.incarnation > 1,
       isReplicated: host.table !== undefined,
       setRow: (key, value) => this.#setRow(key, value),
@@ -442,6 +445,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       names: this.host.names,
       host,
       outbox,
+      fatalWork: this.fatalWork as FatalWork,
+      isReplicated: this.host.table !== undefined,
       setRow: (key, value) => this.#setRow(key, value),
       send: (to, payload) => ports.router.send({ to, kind: 'custom', payload }),
       post: (work) => this.post('links', '', work),

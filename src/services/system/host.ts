@@ -21,6 +21,10 @@ export interface InvokeListener {
   /** Receives an event of `sendBack`, or one for `onSnapshot`. */
   send(event: AnyEventObject): void;
   settle(outcome: Outcome): void;
+  /** Receives an exception that the running invoke has not caught, as in a timer of its own. */
+  crash?(error: unknown): void;
+  /** Called when the invoke's code is ending the thread. */
+  exit?(): void;
   /** A host that postpones the start of a callback must start it with `bursts.start`. */
   readonly bursts?: { start(invoke: () => RunningInvoke): RunningInvoke };
 }
@@ -88,9 +92,6 @@ export interface TablePort extends StoragePort {
   onCommit(listener: (upTo: number) => void): void;
 }
 
-/** An error with this property says that its step must not run again by itself. */
-export const FATAL_STEP = Symbol('fatal step');
-
 /** In each method, `name` is the name of the actor or the address of the member. */
 export interface MachineHost extends StepperHost {
   /** Counts the exceptions of a named actor. Undefined if the host never gives up on one. */
@@ -101,8 +102,8 @@ export interface MachineHost extends StepperHost {
    */
   readonly links?: LinkHost;
   readonly table?: TablePort;
-  /** See `call-marks.ts`. A user's simulation has none. */
-  readonly callMarks?: Float64Array;
+  /** See `fatal-work.ts`. A user's simulation has none. */
+  readonly workMarks?: Float64Array;
   /** The application has set a supervision policy, toward which every exception counts. */
   readonly countsEveryException: boolean;
   /** The time in milliseconds on the supervisor's clock. */

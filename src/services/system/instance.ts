@@ -5,6 +5,8 @@
  * - The step of a message is undone. Without `persist`, its changes in place stay.
  * - If the step for a promise's outcome fails, a persistent instance stores that outcome, and stays
  *   down. Each later start repeats the step.
+ * - An uncaught exception in an invoke is a crash. If the same invoke crashes again, a persistent
+ *   instance stores that its outcome is unknown, and stays down.
  * - Any other failure stops the instance, and its driver has it restarted.
  */
 import type { AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
@@ -15,7 +17,8 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemFamily } from './define.js';
-import { FATAL_STEP, type MachineHost, type PublishedState, type RunningInvoke } from './host.js';
+import { FATAL_STEP, type FatalWork, fatalError, ownWork, type Work } from './fatal-work.js';
+import type { InvokeListener, MachineHost, PublishedState, RunningInvoke } from './host.js';
 import type { Delivery } from './messaging/delivery.js';
 import { assertEvent, plainEvent, type Rejection } from './messaging/messages.js';
 import { hideSender, withSender } from './messaging/peers.js';
@@ -34,7 +37,12 @@ import {
   type StoredOutcome,
   type Timer,
 } from './storage/records.js';
-import { copyOfOutcome, recordWithOutcomes, unstorableError } from './storage/stored-outcomes.js';
+import {
+  copyOfOutcome,
+  recordWithOutcomes,
+  unstorable,
+  unstorableError,
+} from './storage/stored-outcomes.js';
 
 /** Once the records of a batch are this large, subscribers skip to its last one. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -50,6 +58,8 @@ export interface StepFailure {
   readonly isUnhandled?: boolean;
   /** The supervisor must not restart the instance. */
   readonly isFinal?: boolean;
+  /** The invoke whose uncaught exception is the failure. */
+  readonly invokeWork?: Work;
 }
 
 /** The router's actor that runs an instance; see `driver.ts`. */
@@ -57,6 +67,7 @@ export interface InstanceDriver {
   readonly spec: SystemFamily;
   readonly host: MachineHost;
   readonly outbox: Outbox;
+  readonly fatalWork: FatalWork | undefined;
   /** The invokes of all its instances that have started, and have not ended. */
   readonly running: Map<Invoke, RunningInvoke>;
   /** The outcomes of persistent instances' promises that wait for their steps, oldest first. */
@@ -101,6 +112,8 @@ export class MachineInstance {
   #stage: Stage = STOPPED;
   /** The last snapshot before a crash, until the instance runs again. */
   #stoppedIn: AnyMachineSnapshot | undefined;
+  /** The keys of the invokes that have had an uncaught exception since the last retry. */
+  #crashedKeys: Set<Invoke['key']> | undefined;
   /** The records to publish once the outbox's `write` is on disk. Only the last one is written. */
   #batch: { readonly write: unknown; readonly records: Uint8Array[] } | undefined;
 
@@ -164,6 +177,7 @@ export class MachineInstance {
    */
   recover({ isRetry }: { readonly isRetry: boolean }): void {
     const stage = this.#stage;
+    if (isRetry) this.#forgetCrashes();
     if (stage.name !== 'recovering') return;
     for (const invoke of stage.stepper.state.invokes) {
       const failure = stage.stepper.isPending(invoke) && this.#repeatOutcome(invoke, { isRetry });
@@ -172,7 +186,7 @@ export class MachineInstance {
       return;
     }
     for (const input of restartInputs(stage.stepper, this.#driver)) {
-      if ('event' in input) this.#crashOn(this.#step(input.event));
+      if ('event' in input) this.#crashOn(this.#ownStep(input.event));
       else {
         this.#driver.cancelTimer(this, input.timer);
         this.fireTimer(input.timer);
@@ -230,7 +244,7 @@ export class MachineInstance {
     const timer = stepper.takeTimer(name);
     const event = eventOfTimer(timer, this.name);
     let failure: StepFailure | undefined;
-    if (event !== undefined) failure = this.#step(event);
+    if (event !== undefined) failure = this.#ownStep(event);
     else {
       // The new record keeps a restart from sending the event again.
       const step = this.#attempt(timer.event, () => stepper.sendDelayed(timer));
@@ -282,6 +296,20 @@ export class MachineInstance {
       host.cluster,
     );
     if (record !== undefined) this.#store(record);
+  }
+
+  /** Takes a step that a restart would repeat, although no message or call has caused it. */
+  #ownStep(event: AnyEventObject): StepFailure | undefined {
+    const { spec, fatalWork } = this.#driver;
+    if (!spec.persist || fatalWork === undefined) return this.#step(event);
+    const work = ownWork(this.name, event.type);
+    if (fatalWork.isFatal(work)) {
+      return { error: fatalError(`the step of '${event.type}'`, 'thread'), isFinal: true };
+    }
+    const failure = fatalWork.run(work, () => this.#step(event));
+    // A periodic timer has the same event each time, so only deaths in a row count.
+    fatalWork.forget(work);
+    return failure;
   }
 
   /** Takes a step and performs its effects. If the step fails, it is rolled back instead. */
@@ -448,10 +476,64 @@ export class MachineInstance {
       if (timeout && this.#stepper === stepper && stepper.isPending(invoke)) {
         driver.setTimer(this, timeout, (stepper.timers.get(timeout) as Timer).delayMicros);
       }
-      const running = bursts.start(() => host.invoke(this.name, own, { send, settle, bursts }));
-      driver.running.set(invoke, running);
+      this.#runInvoke(stepper, invoke, (onCrashes) => {
+        const listener = { send, settle, bursts, ...onCrashes };
+        return bursts.start(() => host.invoke(this.name, own, listener));
+      });
     };
     driver.outbox.whenStored(() => driver.whenAllowed(invoke, start));
+  }
+
+  /** Calls `start`, unless earlier runs of the invoke have ended the thread. */
+  #runInvoke(
+    stepper: MachineStepper,
+    invoke: Invoke,
+    start: (onCrashes: Pick<InvokeListener, 'crash' | 'exit'>) => RunningInvoke,
+  ): void {
+    const driver = this.#driver;
+    const { fatalWork } = driver;
+    const work = this.#workOf(invoke);
+    const crash = (error: unknown): void => {
+      driver.post('invoke', invoke.id, () => this.#handleCrash(stepper, invoke, error));
+    };
+    const run = (): RunningInvoke => start({ crash, exit: () => fatalWork?.mark(work) });
+    if (fatalWork?.isFatal(work)) crash(fatalError(`the invoke '${invoke.id}'`, 'thread'));
+    else driver.running.set(invoke, fatalWork ? fatalWork.run(work, run) : run());
+  }
+
+  /**
+   * The first exception may have another cause. If the invoke has opened a connection that other
+   * members use too, their code runs in its context. Such a connection stays in the context of the
+   * first run, so an exception in the second run is the invoke's own.
+   */
+  #handleCrash(stepper: MachineStepper, invoke: Invoke, cause: unknown): void {
+    const { spec, host, settled, fatalWork } = this.#driver;
+    const problem = `the invoke '${invoke.id}' has an uncaught exception`;
+    if (this.#stepper !== stepper || !stepper.isPending(invoke) || settled.get(this)?.has(invoke)) {
+      host.reportException(this.name, problem, cause);
+      return;
+    }
+    const error =
+      FATAL_STEP in Object(cause)
+        ? (cause as Error)
+        : new ConclaveError('STEP_FAILED', `${problem}: ${messageOf(cause)}`, { cause });
+    const invokeWork = this.#workOf(invoke);
+    if (this.#crashedKeys?.has(invoke.key) || fatalWork?.deathsOf(invokeWork)) {
+      getOrAdd(settled, this, () => new Map()).set(invoke, unstorable(error));
+      this.#crashOn({ error, isFinal: true });
+    } else if (spec.persist) {
+      this.#crashedKeys = (this.#crashedKeys ?? new Set()).add(invoke.key);
+      this.#crashOn({ error, invokeWork });
+    } else this.#crashOn({ error });
+  }
+
+  #workOf({ key, id }: Invoke): Work {
+    return ownWork(this.name, key ?? id);
+  }
+
+  #forgetCrashes(): void {
+    this.#crashedKeys = undefined;
+    this.#driver.fatalWork?.forgetAllOf(this.name);
   }
 
   /** A persistent instance stores the outcome of a promise if it crashes before its step. */
@@ -490,7 +572,7 @@ export class MachineInstance {
     const stepper = this.#stepper as MachineStepper;
     const before = stepper.checkpoint();
     const event = settleInvoke(stepper, invoke, outcome);
-    const failure = event && this.#step(event);
+    const failure = event && this.#ownStep(event);
     if (failure !== undefined) stepper.rollBack(before);
     return failure;
   }

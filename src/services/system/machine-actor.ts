@@ -94,11 +94,13 @@ class MachineActor extends MachineDriver {
   }
 
   /** The exception waits until the earlier steps are on disk, and their messages have left. */
-  crashed(_: MachineInstance, { error, isFinal }: StepFailure): void {
+  crashed(_: MachineInstance, { error, isFinal, invokeWork }: StepFailure): void {
     this.hasCrashed = true;
     if (isFinal) this.host.supervisor?.giveUp();
     this.outbox.whenStored(() => {
       this.post('crash', '', () => {
+        // The next incarnation has a new instance, and learns of the invoke's crash only this way.
+        if (invokeWork !== undefined) this.fatalWork?.mark(invokeWork);
         throw error;
       });
     });

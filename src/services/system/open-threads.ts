@@ -19,7 +19,7 @@ import {
 import type { HealthMonitor } from './application/health.js';
 import type { Placement } from './application/placement.js';
 import type { SystemDefinition } from './define.js';
-import { OWN_CELLS } from './links/link-host.js';
+import { hasDiedInWork } from './fatal-work.js';
 import { partitionsOf, threadNames } from './messaging/addresses.js';
 import type { SystemOptions } from './options.js';
 import { sharedCounters } from './threads/feed.js';
@@ -63,7 +63,7 @@ export async function openThreads(parts: ThreadParts): Promise<OpenSystem> {
     }
     if (event.type === 'exited' && placement) reportExit(placement, event);
     const isRestarting = event.type === 'exited' && event.restartInMs !== undefined;
-    if (isRestarting && placement && !options.supervision) excusePoison(placement, placements);
+    if (isRestarting && placement && !options.supervision) excuseFatalWork(placement, placements);
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   const system = await ActorSystem.start({
@@ -93,14 +93,14 @@ export async function openThreads(parts: ThreadParts): Promise<OpenSystem> {
 }
 
 /**
- * A message that ends its thread soon becomes a dead letter. If those crashes counted, a few such
- * messages would make all actors of the thread fail.
+ * Work that ends its thread soon stops running; see `fatal-work.ts`. If those crashes counted, a
+ * few bad messages or members would make all actors of the thread fail.
  */
-function excusePoison(crashed: Placement, placements: OpenSystem['placements']): void {
+function excuseFatalWork(crashed: Placement, placements: OpenSystem['placements']): void {
   const { sharedThread, supervisor } = crashed;
   const all = sharedThread === undefined ? [crashed] : [...placements.values()];
   const tenants = all.filter((it) => it.sharedThread === sharedThread);
-  if (tenants.some(({ input }) => input.links.own[OWN_CELLS.stepNumber] !== 0)) {
+  if (tenants.some(({ persists, input }) => persists && hasDiedInWork(input.workMarks))) {
     supervisor.forgetLastCrash();
   }
 }

@@ -35,6 +35,7 @@ import { requireSystem } from './load.js';
 import { machineBinding } from './machine-actor.js';
 import { type SystemNames, threadNames } from './messaging/addresses.js';
 import { liveRows, recordsOf } from './storage/rows.js';
+import { InvokeCrashes } from './threads/invoke-crashes.js';
 import { MailboxLoads } from './threads/mailbox-loads.js';
 import {
   FAMILY_COUNTERS,
@@ -56,6 +57,7 @@ interface LoadedSystem {
   readonly concurrency: SystemDefinition['concurrency'];
   readonly loads: MailboxLoads;
   readonly rejections: UnhandledRejections;
+  readonly crashes: InvokeCrashes;
   /** Resolves when no actor of the system is loading. */
   allLoaded?: Promise<void>;
   isReported?: true;
@@ -138,12 +140,13 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
     compiledFiles.set(key, file);
   }
   const rejections = new UnhandledRejections();
+  const crashes = new InvokeCrashes();
   const { module, pinned } = input;
   const system = requireSystem(await (pinned ? loadPinned(module, pinned) : loadModule(module)));
   const names = threadNames(system, input.server);
   const loads = new MailboxLoads(input.mailboxes.loads, names);
   const drivers = localDriversOf(system, names);
-  return { system, names, drivers, concurrency: system.concurrency, rejections, loads };
+  return { system, names, drivers, concurrency: system.concurrency, rejections, crashes, loads };
 }
 
 function partitionOnThread(

@@ -14,7 +14,7 @@ function hostOf(machine: any, persist: boolean, records: Uint8Array[] = []): Tes
   const errors: Error[] = [];
   const host = new TestHost({ machine, persist }, records, {
     invoke: (_, invoke, listener) =>
-      startInvoke(machine, invoke, listener, (it) => errors.push(it as Error)),
+      startInvoke(machine, invoke, listener, { report: (_, it) => errors.push(it as Error) }),
   });
   return Object.assign(host, { exceptions: errors });
 }
@@ -173,7 +173,8 @@ test('callbacks: a burst also arrives whole if a failover has postponed the star
     onStop() {},
   };
   const local: any = {
-    invoke: (_: string, it: any, listener: any) => startInvoke(machine, it, listener, () => {}),
+    invoke: (_: string, it: any, listener: any) =>
+      startInvoke(machine, it, listener, { report() {} }),
   };
   const { invoke } = clusterHost(local, { machine }, link);
   const host = new TestHost({ machine }, [], { invoke }).settle();
@@ -297,7 +298,7 @@ test('callbacks: a child gives the same result as under createActor, or refuses 
     const errors: string[] = [];
     const machine = x.createMachine({ context: {}, invoke, on });
     const host = new TestHost({ machine }, [], {
-      invoke: (_, it, listener) => startInvoke(machine, it, listener, () => {}),
+      invoke: (_, it, listener) => startInvoke(machine, it, listener, { report() {} }),
       reportException: (_name, _problem, error) => errors.push((error as Error).message),
     });
     await null;
@@ -323,9 +324,9 @@ test('callbacks: after its stop, a callback has no outcome, and its cleanup runs
   });
   const machine = x.setup({ actors: { src } }).createMachine({ invoke: { id: 'a', src: 'src' } });
   const listener = { send: () => log.push('event'), settle: () => log.push('outcome') };
-  const running = startInvoke(machine, { id: 'a', src: 'src', input: undefined }, listener, () =>
-    log.push('reported'),
-  );
+  const running = startInvoke(machine, { id: 'a', src: 'src', input: undefined }, listener, {
+    report: () => log.push('reported'),
+  });
   running.stop();
   running.stop();
   t.same(log, ['cleanup', 'reported']);

@@ -116,7 +116,7 @@ for (const kind of ['named actor', 'member']) {
   test(`outcomes: only a retry of a ${kind} replaces one that cannot be stored`, async (t) => {
     const subject = new Subject(kind, specOf(FIXED)).settle({ charge: { output: fail } });
     t.match(subject.error.message, /cannot store/);
-    t.match(subject.start().error.message, /outcome is lost: .* A retry runs the promise again/);
+    t.match(subject.start().error.message, /outcome is lost: .* A retry runs that invoke again/);
     t.same(subject.runs, ['charge']);
     t.equal(subject.retry().settle({ charge: { output: 1 } }).snapshot.context.kept, 1);
   });

@@ -5,7 +5,6 @@ import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
 import { checkOptions } from '../../../runtime/support/misspelt.js';
 import type { ActorSystem } from '../../../runtime/system/actor-system.js';
-import { noteExit } from '../calls/call-marks.js';
 import { APPLICATION, memberOf, partitionsOf, type SystemNames } from '../messaging/addresses.js';
 import type { CloseOptions, RunningSystem, ThreadsOnly } from '../options.js';
 import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
@@ -105,11 +104,10 @@ function reportRestart(placements: HostedSystem['placements'], name: Address): v
 
 /** If the supervisor has given up, the reader rejects all calls until the next restart. */
 export function reportExit(
-  { reader, input }: Placement,
+  { reader }: Placement,
   { actor, death, restartInMs }: Extract<SystemEvent, { type: 'exited' }>,
 ): void {
   const { error: cause } = death;
-  noteExit(input.callMarks, death.cause === 'failed' ? 'failed' : 'killed');
   const isFinal = death.cause === 'failed' && restartInMs === undefined;
   reader.exited({ error: cause, isFinal });
   const message = `the actor '${actor}' crashed, and will not restart: ${messageOf(cause)}`;

@@ -44,7 +44,7 @@ export interface ActorInspection<M extends AnyStateMachine = AnyStateMachine> {
     readonly idempotencyKey: string | undefined;
     /** The number of the attempt that runs, or that a timer will start. It counts from 1. */
     readonly attempt: number;
-    /** The promise has settled, but its step has failed. `unstorable` explains a lost one. */
+    /** The invoke has ended, but its step has failed. `unstorable` explains a lost outcome. */
     readonly outcome?: { output?: unknown; error?: unknown; unstorable?: string };
   }[];
 }

@@ -8,8 +8,8 @@ import { crashLogBytes, Supervisor } from '../../../runtime/host/supervision.js'
 import { actorPath } from '../../../runtime/storage/directory/actor-path.js';
 import { usage } from '../../../runtime/support/errors.js';
 import { listOf } from '../../../runtime/support/list-of.js';
-import { CALL_MARK_CELLS } from '../calls/call-marks.js';
 import type { SystemActor, SystemDefinition } from '../define.js';
+import { FATAL_WORK_CELLS } from '../fatal-work.js';
 import { ACTOR_COUNTERS } from '../host.js';
 import { OWN_CELLS, SYSTEM_CELLS } from '../links/link-host.js';
 import { PARTITIONS, partitionName } from '../messaging/addresses.js';
@@ -40,7 +40,7 @@ export interface Placement {
     | 'feed'
     | 'counts'
     | 'links'
-    | 'callMarks'
+    | 'workMarks'
     | 'mailboxes'
     | 'reportedInvokes'
     | 'crashLog'
@@ -95,7 +95,7 @@ export function place(
           own: sharedNumbers(OWN_CELLS.length),
           outgoingTo: sharedCounters(spec.persist ? loads.length : 0),
         },
-        callMarks: sharedNumbers(CALL_MARK_CELLS),
+        workMarks: sharedNumbers(FATAL_WORK_CELLS),
         mailboxes: { loads, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>
           sharedCounters(invokesOf(spec.machine).length),

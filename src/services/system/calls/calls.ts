@@ -10,7 +10,8 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
-import { keyAddress, outgoing, type SystemNames } from '../messaging/addresses.js';
+import { type FatalWork, fatalError, type Work } from '../fatal-work.js';
+import { hashOf, keyAddress, outgoing, type SystemNames } from '../messaging/addresses.js';
 import {
   type CallerKey,
   type CallHeader,
@@ -31,7 +32,6 @@ import {
 import type { Outbox } from '../outbox.js';
 import type { Row, RowKey } from '../storage/rows.js';
 import { CallLog } from './call-log.js';
-import { fatalCallsIn, markCall } from './call-marks.js';
 import { IdempotencyKeys, KEYS_BYTES_MAX, type UsedKey } from './idempotency-keys.js';
 
 const ANSWERS = {
@@ -46,8 +46,8 @@ export interface CallDriver {
   readonly names: SystemNames;
   readonly outbox: Outbox;
   readonly spec: { readonly persist?: boolean; readonly idempotencyKeyTtlMs?: number };
-  /** See `call-marks.ts`. A user's simulation has none, and its calls have no numbers. */
-  readonly marks: Float64Array | undefined;
+  /** A user's simulation has none, and its calls have no numbers. */
+  readonly fatalWork: FatalWork | undefined;
   /** Whether this incarnation follows another one in the same process. */
   readonly isRestart: boolean;
   /** The driver's rows are on Raft, and its callers may be on any server of that cluster. */
@@ -78,7 +78,6 @@ export class Calls {
   /** Undefined if the driver stores no calls. */
   readonly #log: CallLog | undefined;
   readonly #keys: IdempotencyKeys;
-  readonly #fatalCalls: ReadonlySet<number>;
   /** The floor at which each caller was last asked to repeat its calls. */
   readonly #askedAt = new Map<CallerKey, number>();
   /** By the tag of their key address. A waiter gets its reply even if the key has expired. */
@@ -89,18 +88,17 @@ export class Calls {
 
   /** `rows` are those of the driver's log. */
   constructor(driver: CallDriver, rows: readonly Row[]) {
-    const { spec, marks } = driver;
+    const { spec, fatalWork } = driver;
     this.#driver = driver;
-    this.#log = spec.persist && marks ? new CallLog(rows, driver) : undefined;
+    this.#log = spec.persist && fatalWork ? new CallLog(rows, driver) : undefined;
     this.#keys = new IdempotencyKeys(driver, rows, spec.idempotencyKeyTtlMs);
-    this.#fatalCalls = marks === undefined ? new Set() : fatalCallsIn(marks);
     for (const reply of this.#log?.loadedReplies ?? []) {
       if (driver.isRestart || driver.isReplicated || reply.to.includes('@')) driver.send(reply);
     }
   }
 
   receive(envelope: Envelope, delivery: Delivery): void {
-    const { from, correlation, payload } = envelope;
+    const { from, payload } = envelope;
     const header = readCallHeader(payload);
     const wasInOrder = this.#log?.isInOrder(from);
     const arrival = header && this.#log?.take(from, header);
@@ -111,10 +109,9 @@ export class Calls {
     if (arrival === 'early') this.#askToRepeat(from, header);
     else if (header && used) this.#repeatResult(call, header, used);
     else if (arrival === 'repeated') return;
-    else if (this.#fatalCalls.has(correlation)) {
-      const { event, to } = delivery;
-      const problem = `the step of '${event.type}' has ended the thread of '${to}'`;
-      this.#refuse(call, new ConclaveError('STEP_FAILED', `${problem}, so it was not repeated`));
+    else if (this.#driver.fatalWork?.isFatal(workOf(call))) {
+      const step = `the step of '${delivery.event.type}' in '${delivery.to}'`;
+      this.#refuse(call, fatalError(step, 'thread'));
     } else {
       const full = delivery.kind === 'remove' ? undefined : this.#driver.backlogError();
       if (full !== undefined) this.#refuse(call, full, 'full');
@@ -164,12 +161,10 @@ export class Calls {
     if (onStored && isReplicated) outbox.whenStored(onStored);
   }
 
-  #run({ envelope, delivery }: Call): Rejection | undefined {
-    const { marks } = this.#driver;
-    if (marks !== undefined) markCall(marks, envelope.correlation);
-    const rejection = this.#driver.deliver(delivery);
-    if (marks !== undefined) markCall(marks, 0);
-    return rejection;
+  #run(call: Call): Rejection | undefined {
+    const { fatalWork } = this.#driver;
+    const deliver = (): Rejection | undefined => this.#driver.deliver(call.delivery);
+    return fatalWork === undefined ? deliver() : fatalWork.run(workOf(call), deliver);
   }
 
   /** A rejected call has had no effect, so it leaves its key unused. */
@@ -258,6 +253,10 @@ export class Calls {
   #refuse({ envelope }: Call, error: Error, reason?: RejectionReason): void {
     this.reply(refusalOf(envelope, describeFailure(error), reason));
   }
+}
+
+function workOf({ envelope }: Call): Work {
+  return [hashOf(envelope.from), envelope.correlation];
 }
 
 export function keyWithoutPersist(name: Address): ConclaveError {

@@ -6,10 +6,10 @@
 import type { AnyEventObject } from 'xstate';
 import { ByteWriter } from '../../../../actors/codec/bytes.js';
 import { assert } from '../../../../machines/assert.js';
-import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
 import type { SystemActor } from '../define.js';
-import { FATAL_STEP, type MachineHost, type RunningInvoke, type TablePort } from '../host.js';
+import { fatalError } from '../fatal-work.js';
+import type { MachineHost, RunningInvoke, TablePort } from '../host.js';
 import { invokesPromise } from '../promise-options.js';
 import { withoutPlace } from '../storage/rows.js';
 import { clusterUnixMs, TENURE_CELLS } from './tenure.js';
@@ -47,7 +47,7 @@ export function clusterHost<Host extends MachineHost>(
     isOnProbation: () => cells[TENURE_CELLS.isOnProbation] === 1,
     invoke: (name, invoke, listener) => {
       const start = (settle: typeof listener.settle): RunningInvoke => {
-        const begin = () => host.invoke(name, invoke, { send: listener.send, settle });
+        const begin = () => host.invoke(name, invoke, { ...listener, settle });
         return listener.bursts?.start(begin) ?? begin();
       };
       return invokes.add(start, listener.settle, invokesPromise(spec.machine, invoke.src));
@@ -58,9 +58,7 @@ export function clusterHost<Host extends MachineHost>(
       }
       const result = link.supervise(name, event, () => host.run(name, step, event));
       if (result !== undefined) return result;
-      const problem = `the step of '${event.type}' has ended the process of an active server`;
-      const message = `${problem}, so it was not repeated; look for a kill or a memory leak`;
-      throw Object.assign(new ConclaveError('STEP_FAILED', message), { [FATAL_STEP]: true });
+      throw fatalError(`the step of '${event.type}'`, 'process');
     },
   };
 }

@@ -2,6 +2,7 @@
 import type { AnyStateMachine } from 'xstate';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { nodesOf } from '../../../runtime/xstate/internals.js';
+import type { FatalWork } from '../fatal-work.js';
 import { partitionsOf, type SystemNames } from '../messaging/addresses.js';
 import type { Rejection } from '../messaging/messages.js';
 import type { Outbox } from '../outbox.js';
@@ -12,8 +13,8 @@ import type { RowKey } from '../storage/rows.js';
 export const SYSTEM_CELLS = {
   /** The size of all waiting messages and dead letters, as the sum of each driver's `backlog`. */
   backlog: 0,
-  /** The time at which a poison guard has taken the lease, or 0. */
-  lease: 1,
+  /** The time at which a poison guard has taken the mutex, or 0. */
+  mutex: 1,
   length: 2,
 } as const;
 
@@ -25,14 +26,7 @@ export const OWN_CELLS = {
   outgoing: 1,
   held: 2,
   deadLetters: 3,
-  /** The message whose step is running: the hash of its source, and its number or 0. */
-  stepSource: 4,
-  stepNumber: 5,
-  /** The last message whose step has ended the thread, and how often it has done so in a row. */
-  fatalSource: 6,
-  fatalNumber: 7,
-  fatalCount: 8,
-  length: 9,
+  length: 4,
 } as const;
 
 /** It is shared between threads, and outlasts the incarnations of a driver. */
@@ -78,6 +72,9 @@ export interface LinkDriver {
   readonly names: SystemNames;
   readonly host: LinkHost;
   readonly outbox: Outbox;
+  readonly fatalWork: FatalWork;
+  /** The driver's rows are on Raft. */
+  readonly isReplicated: boolean;
   /** Adds a change to this turn's write, for which all later effects wait. Undefined deletes. */
   setRow(key: RowKey, value: Uint8Array | undefined): void;
   /** Sends at once, without waiting for the disk. */

@@ -24,7 +24,7 @@ import type { Row } from '../storage/rows.js';
 import { DeadLetters, endsOf } from './dead-letters.js';
 import { HeldMessages } from './held-messages.js';
 import { type LinkDriver, OWN_CELLS, SYSTEM_CELLS } from './link-host.js';
-import { LEASE_TIMER, PoisonGuard } from './poison-guard.js';
+import { MUTEX_TIMER, PoisonGuard } from './poison-guard.js';
 import { Receivers } from './receivers.js';
 import { LINK_TIMER, Senders, unknownReceiver } from './senders.js';
 
@@ -104,7 +104,7 @@ export class Links {
   /** Returns false if the timer is not one of the links. */
   onTimer(name: string): boolean {
     if (name === LINK_TIMER) this.#senders.onTimer();
-    else if (name === LEASE_TIMER) this.#guard.onTimer();
+    else if (name === MUTEX_TIMER) this.#guard.onTimer();
     else return false;
     return true;
   }

@@ -64,8 +64,8 @@ export function recordWithOutcomes(
 
 /** The failure of each start that finds such an outcome, until the application retries. */
 export function unstorableError(id: string, reason: string): ConclaveError {
-  const problem = `the step for the outcome of the invoke '${id}' failed, and that outcome is lost`;
-  return new ConclaveError('STEP_FAILED', `${problem}: ${reason}. A retry runs the promise again`);
+  const problem = `the invoke '${id}' has run, but its outcome is lost`;
+  return new ConclaveError('STEP_FAILED', `${problem}: ${reason}. A retry runs that invoke again`);
 }
 
 /** How to repair a member that has failed with this record. */
@@ -73,7 +73,7 @@ export function repairAdvice(record: Uint8Array | undefined, { isUnhandled = fal
   const { id, outcome } = (record && readRecord(record).invokes.find((it) => it.outcome)) ?? {};
   if (outcome === undefined) return 'Fix the cause and call retry() on the member, or remove it';
   const invoke = `the invoke '${id}'`;
-  const retry = 'call retry() on the member to run that promise again';
+  const retry = 'call retry() on the member to run that invoke again';
   if ('unstorable' in outcome) {
     return `The outcome of ${invoke} is lost. Fix the cause, and ${retry}`;
   }
@@ -90,6 +90,6 @@ function copyOfRejection(error: unknown): unknown {
   return Object.fromEntries(Object.entries(error).filter(([, it]) => isPrimitive(it)));
 }
 
-function unstorable(error: unknown): StoredOutcome {
+export function unstorable(error: unknown): StoredOutcome {
   return { unstorable: messageOf(error).slice(0, REASON_LENGTH_MAX) };
 }

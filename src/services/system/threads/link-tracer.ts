@@ -6,12 +6,12 @@ import type { Address } from '../../../../actors/ports.js';
 import type { PortContext, ThreadContext } from '../../../runtime/host/binding.js';
 import type { Untraced } from '../../../runtime/trace/event-ring.js';
 import type { LinkTracer } from '../links/link-host.js';
-import { LEASE_TIMER } from '../links/poison-guard.js';
+import { MUTEX_TIMER } from '../links/poison-guard.js';
 import { LINK_TIMER } from '../links/senders.js';
 import { hashOf, serverOf } from '../messaging/addresses.js';
 import { FRAME_MARKS, messagesOf, numbersOf } from '../messaging/frames.js';
 
-export const LINK_INTERNALS: Untraced = { marks: FRAME_MARKS, timers: [LINK_TIMER, LEASE_TIMER] };
+export const LINK_INTERNALS: Untraced = { marks: FRAME_MARKS, timers: [LINK_TIMER, MUTEX_TIMER] };
 
 /** The router's numbers are below this value. Those of a second system start at twice as much. */
 const FIRST_TRACE_NUMBER = 2 ** 47;

@@ -23,6 +23,7 @@ import { type Concurrency, nameIn } from '../promise-options.js';
 import type { InvokeSlots } from '../stepping/stepper.js';
 import { indexOfInvoke } from '../supported.js';
 import type { FeedCounters } from './feed.js';
+import type { InvokeCrashes } from './invoke-crashes.js';
 import { linkTracerOf } from './link-tracer.js';
 import type { MailboxLoads } from './mailbox-loads.js';
 import { Reporter } from './reporter.js';
@@ -54,8 +55,8 @@ export interface ThreadInput {
   /** See `ACTOR_COUNTERS`. */
   readonly counts: Float64Array;
   readonly links: LinkMemory;
-  /** See `call-marks.ts`. */
-  readonly callMarks: Float64Array;
+  /** See `fatal-work.ts`. */
+  readonly workMarks: Float64Array;
   /** For each invoke of the machine, 1 once any thread has reported that it dropped an event. */
   readonly reportedInvokes: Int32Array;
   /** See `ThreadOptions.crashLog`. */
@@ -109,19 +110,20 @@ export const FAMILY_COUNTERS = {
   partitions: 3,
 } as const;
 
-/** What the actors of a thread share. `testSystem` has no loads or rejections. */
+/** What the actors of a thread share. `testSystem` has no loads, rejections or crashes. */
 interface ThreadParts {
   readonly names: SystemNames;
   readonly drivers: ReadonlyMap<Address, LocalDriver>;
   readonly concurrency: Concurrency | undefined;
   readonly loads?: MailboxLoads;
   readonly rejections?: UnhandledRejections;
+  readonly crashes?: InvokeCrashes;
 }
 
 /** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
 export function threadHost(
   spec: SystemActor,
-  { names, drivers, concurrency, loads, rejections }: ThreadParts,
+  { names, drivers, concurrency, loads, rejections, crashes }: ThreadParts,
   input: HostInput,
   context: PortContext,
 ): MachineHost & PartitionHost {
@@ -156,7 +158,7 @@ export function threadHost(
     names,
     cluster: thread,
     links: linkHostOf(drivers, input, context),
-    callMarks: input.callMarks,
+    workMarks: input.workMarks,
     newInvokeKey: () => randomUUID(),
     ...(concurrency && { slots: slotsOf(spec, concurrency, reporter) }),
     supervisor: new Supervisor(supervision, input.crashLog),
@@ -174,10 +176,10 @@ export function threadHost(
     ...(loads && { loads }),
     log: (_, ...values) => console.log(...values),
     run: (_, step) => step(),
-    invoke: (name, invoke, listener) =>
-      startInvoke(spec.machine, invoke, listener, (error) => {
-        reportException(name, `the cleanup of '${invoke.id}' threw`, error);
-      }),
+    invoke: (name, invoke, listener) => {
+      const report = (problem: string, error: unknown) => reportException(name, problem, error);
+      return startInvoke(spec.machine, invoke, listener, { report, crashes });
+    },
     checkLateSend: () => {},
     publish: (name, state) => {
       if (state === undefined) thread.shownChanged();

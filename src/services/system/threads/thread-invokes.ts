@@ -10,17 +10,32 @@ import type { KeyedActor } from '../../../runtime/xstate/invoke-key.js';
 import type { InvokeListener, RunningInvoke } from '../host.js';
 import type { Invoke } from '../storage/records.js';
 import { hasOnSnapshot, isPromise, unsupported } from '../supported.js';
+import type { CrashListener, InvokeCrashes } from './invoke-crashes.js';
 
-/** `onCleanupError` receives the exception of a cleanup function. */
+interface InvokeFailures {
+  /** Receives the exceptions of an invoke that has ended, such as that of its cleanup function. */
+  report(problem: string, error: unknown): void;
+  readonly crashes?: InvokeCrashes | undefined;
+}
+
 export function startInvoke(
   machine: AnyStateMachine,
   invoke: Invoke,
   listener: InvokeListener,
-  onCleanupError: (error: unknown) => void,
+  { report, crashes }: InvokeFailures,
 ): RunningInvoke {
   const { id, src, input } = invoke;
   const logic = catalogOf(machine).get(src) as AnyActorLogic;
   let isStopped = false;
+  const onCleanupError = (error: unknown): void => report(`the cleanup of '${id}' threw`, error);
+  const crashListener: CrashListener = {
+    onException: (error) => {
+      if (!isStopped) listener.crash?.(error);
+      else report(`code that the invoke '${id}' started has thrown after that invoke's end`, error);
+    },
+    onExit: () => listener.exit?.(),
+  };
+  const run = (code: () => void): void => (crashes ? crashes.run(crashListener, code) : code());
   const stop = (): void => {
     if (isStopped) return;
     isStopped = true;
@@ -53,6 +68,10 @@ export function startInvoke(
   const syncSnapshot = hasOnSnapshot(machine, invoke);
   const child = newActor(logic, { id, input, parent, syncSnapshot });
   (child as KeyedActor).idempotencyKey = invoke.key;
-  child.start();
-  return { isPromise: isPromise(logic), send: (event) => isStopped || child.send(event), stop };
+  run(() => child.start());
+  return {
+    isPromise: isPromise(logic),
+    send: (event) => isStopped || run(() => child.send(event)),
+    stop: () => run(stop),
+  };
 }

@@ -9,6 +9,7 @@ import type { SystemFamily } from '../../../services/system/define.js';
 import { StateLoader } from '../../../services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../../services/system/families/partition.js';
 import { loadMembers } from '../../../services/system/families/stored-members.js';
+import { FATAL_WORK_CELLS } from '../../../services/system/fatal-work.js';
 import type { ActorQueries, MemberQueries, PartitionHost } from '../../../services/system/host.js';
 import { CREATION } from '../../../services/system/instance.js';
 import {
@@ -39,6 +40,7 @@ const PROMISE_MICROS = 3000;
 /** The state of one driver that outlasts its incarnations. */
 interface Slot {
   readonly memory: LinkMemory;
+  readonly workMarks: Float64Array;
   members: number;
   /** The member that the driver has just created, until the step of its first note. */
   created?: Address | undefined;
@@ -82,7 +84,7 @@ export class Drivers {
     for (const name of this.all) {
       const own = new Float64Array(OWN_CELLS.length);
       const memory = { system: shared, own, outgoingTo: new Int32Array(this.#local.size) };
-      this.#spawn(name, { memory, members: 0 });
+      this.#spawn(name, { memory, workMarks: new Float64Array(FATAL_WORK_CELLS), members: 0 });
     }
   }
 
@@ -122,10 +124,10 @@ export class Drivers {
 
   /** Ends all drivers. Unlike the death of a thread, that also erases their shared memory. */
   restartProcess(): void {
-    for (const [name, { memory }] of this.#slots) {
+    for (const [name, { memory, workMarks }] of this.#slots) {
       const actor = this.#sim.actor(name);
       actor.kill('process');
-      for (const cells of [memory.system, memory.own, memory.outgoingTo]) cells.fill(0);
+      for (const cells of [memory.system, memory.own, memory.outgoingTo, workMarks]) cells.fill(0);
       this.#sim.after(RESTART_MICROS, () => {
         if (!actor.isAlive) actor.start();
       });
@@ -210,6 +212,7 @@ export class Drivers {
           else sim.narrate(name, message);
         },
       },
+      workMarks: slot.workMarks,
       monotonicMs: () => sim.now / 1000,
       unixMs: () => epochMs + sim.now / 1000,
       now: () => current.now(),

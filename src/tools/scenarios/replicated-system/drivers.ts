@@ -1,8 +1,8 @@
 /** The drivers of one epoch on a simulated thread. It takes the place of `ThreadDrivers`. */
 import type { Address, Envelope } from '../../../../actors/ports.js';
-import { CALL_MARK_CELLS } from '../../../services/system/calls/call-marks.js';
 import type { DriverEpoch, Drivers } from '../../../services/system/cluster/server.js';
 import { TENURE_CELLS } from '../../../services/system/cluster/tenure.js';
+import { FATAL_WORK_CELLS } from '../../../services/system/fatal-work.js';
 import { OWN_CELLS, SYSTEM_CELLS } from '../../../services/system/links/link-host.js';
 import { APPLICATION } from '../../../services/system/messaging/addresses.js';
 import { misfitIn } from './deploys.js';
@@ -80,15 +80,6 @@ export class SimDrivers implements Drivers {
     });
   }
 
-  /** Failovers in quick succession can make the poison guard reject an innocent message. */
-  retryDeadLetters(): void {
-    for (const { queries } of this.#current.values()) {
-      queries?.listLetters((letters) => {
-        for (const [number] of letters) queries.repairLetter('retry', number, () => {});
-      });
-    }
-  }
-
   call({ driver: to, correlation, payload }: Parameters<Drivers['call']>[0]): void {
     const ends = { from: APPLICATION, to, incarnation: 1 };
     this.#deliver({
@@ -157,7 +148,7 @@ export class SimDrivers implements Drivers {
       name,
       tenure,
       memory: { system, own, outgoingTo: new Int32Array(DRIVERS.size) },
-      callMarks: new Float64Array(CALL_MARK_CELLS),
+      workMarks: new Float64Array(FATAL_WORK_CELLS),
       route: (it) => (it.to === APPLICATION ? main.soon(() => reply(it)) : this.#deliver(it)),
     };
   }

@@ -38,7 +38,7 @@ export interface DriverSlot extends Omit<TableParts, 'network'> {
   readonly thread: FreezingThread;
   readonly tenure: Tenure;
   readonly memory: LinkMemory;
-  readonly callMarks: Float64Array;
+  readonly workMarks: Float64Array;
   route(envelope: Envelope): void;
 }
 
@@ -159,7 +159,7 @@ export class Incarnation {
   }
 
   #host(): PartitionHost {
-    const { sim, name, thread, checker, memory, callMarks } = this.#slot;
+    const { sim, name, thread, checker, memory, workMarks } = this.#slot;
     const report = (_: Address, message: string): void => {
       sim.violate('system.S28', `'${name}' reports: ${message}`);
     };
@@ -169,7 +169,7 @@ export class Incarnation {
       ...SILENT_HOST,
       names: NAMES,
       links: { drivers: DRIVERS, memory, probes: true, warn },
-      callMarks,
+      workMarks,
       monotonicMs: () => thread.elapsedMs(),
       unixMs: () => thread.unixMs(),
       now: () => sim.now,

@@ -95,10 +95,6 @@ class BankRun {
       heal: () => {
         this.#healedAt = sim.now;
         network.heal();
-        this.#repeat(5 * SECOND, Infinity, () => {
-          for (const { drivers } of processes.values())
-            drivers?.thread.turn(() => drivers.retryDeadLetters());
-        });
       },
       livenessMicros: 60 * SECOND,
       isDone: () => {

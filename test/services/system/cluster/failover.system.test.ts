@@ -261,7 +261,7 @@ repeatTest('a message whose step ends the process becomes a dead letter', async 
     letters = await list?.catch(() => []);
     return letters.length > 0;
   });
-  t.match(letters, [/'die' has ended the process of an active server/]);
+  t.match(letters, [/'die' has ended the process/]);
   t.ok(deaths <= 4, `${deaths} servers have died`);
   deaths = -1;
 });
