@@ -261,9 +261,10 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   /** Returns a function to call after each step. It returns true when the time is used up. */
   turnLimit(since = this.stepTime()): () => boolean {
-    if (this.host.isOnProbation?.()) return () => true;
+    const onProbation = this.host.probationSteps?.();
     let steps = 0;
     return () => {
+      if (onProbation !== undefined && onProbation !== this.host.probationSteps?.()) return true;
       const isRead = ++steps < STEPS_PER_CLOCK_READ || steps % STEPS_PER_CLOCK_READ === 0;
       return isRead && this.stepTime() - since > TURN_MICROS_MAX;
     };

@@ -114,8 +114,11 @@ export interface MachineHost extends StepperHost {
   isClosing(): boolean;
   /** Whether the server of a cluster is handing over, so that no promise may start. */
   isHandingOver?(): boolean;
-  /** Whether each step must be a turn of its own; see `cluster/probation.ts`. */
-  isOnProbation?(): boolean;
+  /**
+   * Counts the steps on probation, each of which must end its turn; see `cluster/probation.ts`.
+   * Returns undefined without a probation.
+   */
+  probationSteps?(): number | undefined;
   /** Whether `close` waits for the running promises. Called only while there are some. */
   finishesPromises?(): boolean;
   /** Called once the states that the start has migrated are on disk. */

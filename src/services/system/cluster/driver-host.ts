@@ -38,13 +38,14 @@ export function clusterHost<Host extends MachineHost>(
 ): Host {
   const { cells } = link;
   const invokes = new LeasedInvokes(link);
+  let probationSteps = 0;
   return {
     ...host,
     ...(spec.persist && { table: tablePort(link) }),
     unixMs: () => clusterUnixMs(link.loop, cells),
     isClosing: () => invokes.isLeaseOver || host.isClosing(),
     isHandingOver: () => cells[TENURE_CELLS.isHandingOver] === 1,
-    isOnProbation: () => cells[TENURE_CELLS.isOnProbation] === 1,
+    probationSteps: () => (cells[TENURE_CELLS.isOnProbation] === 1 ? probationSteps : undefined),
     invoke: (name, invoke, listener) => {
       const start = (settle: typeof listener.settle): RunningInvoke => {
         const begin = () => host.invoke(name, invoke, { ...listener, settle });
@@ -56,6 +57,7 @@ export function clusterHost<Host extends MachineHost>(
       if (event === undefined || cells[TENURE_CELLS.isOnProbation] === 0) {
         return host.run(name, step, event);
       }
+      probationSteps++;
       const result = link.supervise(name, event, () => host.run(name, step, event));
       if (result !== undefined) return result;
       throw fatalError(`the step of '${event.type}'`, 'process');

@@ -1,23 +1,32 @@
 /**
  * Finds a step that ends the whole process, which would otherwise end each server that repeats it.
  *
- * An epoch is _stable_ once its drivers have had time to repeat the unfinished work. If a server
- * vanishes before that, its successor is on _probation_: it runs one step at a time, and commits
- * the name of each step before it runs, together with the writes of the earlier steps. If that
- * server vanishes too, its last step is the _suspect_. A kill can hit any step, so the suspect gets
- * one more try. If it ends that server too, it is the _fatal step_, and the next server makes it
- * throw instead of running it.
+ * An epoch is _stable_ once the steps that it found waiting have returned. If a server vanishes
+ * before that, its successor is on _probation_: it runs one step at a time, and commits the name of
+ * each step before it runs, together with the writes of the earlier steps. If that server vanishes
+ * too, its last step is the _suspect_. A kill can hit any step, so the suspect gets one more try.
+ * If it ends that server too, it is the _fatal step_, and the next server makes it throw instead of
+ * running it.
+ *
+ * A probation has a budget, because a start may find a million steps waiting. The earlier epochs
+ * have committed most steps before the fatal one, so it usually comes early. If a server uses up
+ * the budget and then vanishes before it is stable, the next probation has no budget.
  */
 import { Fifo } from '../../../../actors/fifo.js';
 import type { EventLoop } from '../../../runtime/support/event-loop.js';
+import type { Note } from './table/protocol.js';
 import { TENURE_CELLS, type Tenure } from './tenure.js';
 
-/** An epoch is stable this long after its members have started. */
-const STABLE_MS = 500;
-/** Steps are slow on probation, so it lasts longer while they keep coming, up to this time. */
-const PROBATION_MS_MAX = 3_000;
+/** Repeated calls and messages get this long to arrive. */
+const ARRIVAL_MS = 500;
+/** Once all members have started, new steps extend a probation by up to this time. */
+const EXTENSION_MS_MAX = 3_000;
+/** The total time of the steps that a probation runs one by one, including their commits. */
+const BUDGET_MS = 1_500;
 /** A step that takes this long may hang, so the others no longer wait for it. */
 const STEP_MS_MAX = 1_000;
+
+const STABLE: Note = { isStable: true, isOverBudget: false, step: null };
 
 /** A step that waits for its turn. */
 export interface WaitingStep {
@@ -27,6 +36,9 @@ export interface WaitingStep {
   decide(verdict: 'run' | 'fatal'): void;
 }
 
+/** Calls `done` once each driver has handled the inputs that are in its mailbox now. */
+export type MailboxBarrier = (done: () => void) => void;
+
 export class Probation {
   readonly #tenure: Tenure;
   readonly #loop: EventLoop;
@@ -34,22 +46,21 @@ export class Probation {
   #running: WaitingStep | undefined;
   #fatalStep: string | null;
   #hasStepped = false;
+  #budgetMs: number;
+  /** When the running step got its turn. */
+  #runningSinceMs = 0;
 
   constructor(tenure: Tenure, loop: EventLoop) {
     this.#tenure = tenure;
     this.#loop = loop;
     this.#fatalStep = tenure.claimed.fatalStep;
+    this.#budgetMs = tenure.claimed.isOverBudget ? Infinity : BUDGET_MS;
     tenure.cells[TENURE_CELLS.isOnProbation] = Number(tenure.claimed.isOnProbation);
   }
 
   /** Call this once all stored members have started. */
-  onStarted(sinceMs = this.#loop.elapsedMs()): void {
-    this.#hasStepped = false;
-    this.#tenure.after(STABLE_MS, () => {
-      const isBusy = this.#hasStepped && this.#loop.elapsedMs() - sinceMs < PROBATION_MS_MAX;
-      if (isBusy) this.onStarted(sinceMs);
-      else this.#tenure.note({ isStable: true, step: null }, () => this.end());
-    });
+  onStarted(barrier: MailboxBarrier): void {
+    barrier(() => this.#waitForStability(barrier, this.#loop.elapsedMs()));
   }
 
   enter(step: WaitingStep): void {
@@ -70,7 +81,9 @@ export class Probation {
     step.hasLeft = true;
     if (this.#running !== step) return;
     if (step.name === this.#tenure.claimed.suspectStep) this.#tenure.note({ suspectStep: null });
-    this.#next();
+    this.#budgetMs -= this.#loop.elapsedMs() - this.#runningSinceMs;
+    if (this.#budgetMs > 0) this.#next();
+    else this.#tenure.note({ isOverBudget: true, step: null }, () => this.end());
   }
 
   /** Lets all steps run freely. */
@@ -80,6 +93,18 @@ export class Probation {
     this.#running = undefined;
     this.#freeOthers();
     this.#tenure.note({ step: null });
+  }
+
+  /** The epoch is stable after an interval in which no step has entered the probation. */
+  #waitForStability(barrier: MailboxBarrier, sinceMs: number): void {
+    const decide = (): void => {
+      if (this.#hasStepped) {
+        if (this.#loop.elapsedMs() - sinceMs >= EXTENSION_MS_MAX) this.#freeOthers();
+        this.#waitForStability(barrier, sinceMs);
+      } else this.#tenure.note(STABLE, () => this.end());
+    };
+    this.#hasStepped = false;
+    this.#tenure.after(ARRIVAL_MS, () => barrier(decide));
   }
 
   /** The running step stays in the table until it returns, as it may still end the process. */
@@ -92,6 +117,7 @@ export class Probation {
     let step = this.#waiting.shift();
     while (step?.hasLeft) step = this.#waiting.shift();
     this.#running = step;
+    this.#runningSinceMs = this.#loop.elapsedMs();
     this.#tenure.note({ step: step?.name ?? null }, () => {
       if (step === undefined) return;
       step.decide('run');

@@ -107,7 +107,7 @@ export class ThreadDrivers implements Drivers {
       // A partition answers a count once all its members have started.
       const partitions = [...placements].filter(([, { input }]) => input.partition);
       await Promise.allSettled(partitions.map(([name, it]) => it.reader.count(name, NO_LIMITS)));
-      probation.onStarted();
+      probation.onStarted((done) => void this.#passMailboxes().then(done));
     }, done);
   }
 
@@ -207,6 +207,14 @@ export class ThreadDrivers implements Drivers {
     const { signal: _, ...withoutSignal } = options;
     this.#booted = spawnAll(this.opened, hash.url, withoutSignal, code);
     this.#booted.catch(() => {});
+  }
+
+  /** A driver answers an inspection in a turn, after the inputs that have arrived before it. */
+  async #passMailboxes(): Promise<void> {
+    const running = [...this.opened.placements].filter(([, { reader }]) => !reader.isDown);
+    await Promise.allSettled(
+      running.map(([name, { reader }]) => reader.inspect('inspect', name, NO_LIMITS)),
+    );
   }
 
   #onEvent(event: SystemEvent): void {

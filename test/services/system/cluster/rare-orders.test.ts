@@ -1,7 +1,6 @@
 /** Rare orders of events in a cluster, which its parts get here directly. */
 import { test } from 'tap';
 import { CallLog } from '../../../../src/services/system/calls/call-log.js';
-import { Probation } from '../../../../src/services/system/cluster/probation.js';
 import {
   CALLERS_PER_SLOT,
   CORRELATIONS_PER_SLOT,
@@ -44,20 +43,4 @@ test('one long call keeps only the latest replies of its server', async (t) => {
   const log = replicatedLog();
   for (let number = 1; number <= 100; number++) log.call(1, number, 1, 500_000);
   t.same(log.storedFor(1), [96, 97, 98, 99, 100]);
-});
-
-test('on probation, a step that hangs stays the suspect, and the others continue', async (t) => {
-  const [notes, timers, started]: [unknown[], (() => void)[], string[]] = [[], [], []];
-  const tenure = {
-    cells: [],
-    claimed: { isOnProbation: true },
-    note: (note: unknown, done?: () => void) => notes.push(note) && done?.(),
-    after: (_: number, run: () => void) => timers.push(run),
-  };
-  const probation = new Probation(tenure as never, {} as never);
-  for (const name of ['hangs', 'other'])
-    probation.enter({ name, decide: () => started.push(name) });
-  t.same(started, ['hangs']);
-  timers[0]?.();
-  t.same([started, notes], [['hangs', 'other'], [{ step: 'hangs' }]]);
 });

@@ -43,9 +43,10 @@ export interface TableState extends TableProgress {
   readonly claim: number;
   /** Whether the callbacks of all earlier epochs had ended at the last claim or release. */
   readonly isQuiet: boolean;
-  /** See `probation.ts` for these five. */
+  /** See `probation.ts` for these six. */
   readonly isStable: boolean;
   readonly isOnProbation: boolean;
+  readonly isOverBudget?: boolean;
   readonly step: string | null;
   readonly suspectStep: string | null;
   readonly fatalStep: string | null;
@@ -87,7 +88,9 @@ export type Control =
   | { readonly type: 'release'; readonly epoch: number; readonly isQuiet: boolean };
 
 /** The part of the state that a commit may change. */
-export type Note = Partial<Pick<TableState, 'version' | 'isStable' | 'step' | 'suspectStep'>>;
+export type Note = Partial<
+  Pick<TableState, 'version' | 'isStable' | 'isOverBudget' | 'step' | 'suspectStep'>
+>;
 
 export interface Commit {
   readonly epoch: number;
