@@ -8,6 +8,10 @@
  * If it ends that server too, it is the _fatal step_, and the next server makes it throw instead of
  * running it.
  *
+ * Only a death counts. The table cannot tell a dead server from one that was frozen or isolated, so
+ * each server reports the last epoch that its process has survived. A step is not fatal if one of
+ * its last two servers has survived.
+ *
  * A probation has a budget, because a start may find a million steps waiting. The earlier epochs
  * have committed most steps before the fatal one, so it usually comes early. If a server uses up
  * the budget and then vanishes before it is stable, the next probation has no budget.
@@ -42,6 +46,7 @@ export type MailboxBarrier = (done: () => void) => void;
 export class Probation {
   readonly #tenure: Tenure;
   readonly #loop: EventLoop;
+  readonly #survivedEpoch: () => number;
   readonly #waiting = new Fifo<WaitingStep>();
   #running: WaitingStep | undefined;
   #fatalStep: string | null;
@@ -50,9 +55,10 @@ export class Probation {
   /** When the running step got its turn. */
   #runningSinceMs = 0;
 
-  constructor(tenure: Tenure, loop: EventLoop) {
+  constructor(tenure: Tenure, loop: EventLoop, survivedEpoch: () => number) {
     this.#tenure = tenure;
     this.#loop = loop;
+    this.#survivedEpoch = survivedEpoch;
     this.#fatalStep = tenure.claimed.fatalStep;
     this.#budgetMs = tenure.claimed.isOverBudget ? Infinity : BUDGET_MS;
     tenure.cells[TENURE_CELLS.isOnProbation] = Number(tenure.claimed.isOnProbation);
@@ -65,7 +71,7 @@ export class Probation {
 
   enter(step: WaitingStep): void {
     this.#hasStepped = true;
-    if (step.name === this.#fatalStep) {
+    if (step.name === this.#fatalStep && this.#survivedEpoch() < this.#tenure.claimed.epoch - 2) {
       this.#fatalStep = null;
       this.#tenure.note({ suspectStep: null });
       step.decide('fatal');

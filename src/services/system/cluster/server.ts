@@ -61,9 +61,11 @@ export interface DriverEpoch {
   readonly tenure: Tenure;
   readonly relay: Relay;
   readonly rows: TableRows;
+  /** The highest `ServerStatus.survivedEpoch` that this server knows of. */
+  survivedEpoch(): number;
 }
 
-interface Epoch extends Omit<DriverEpoch, 'rows'> {
+interface Epoch extends Pick<DriverEpoch, 'tenure' | 'relay'> {
   readonly drivers: Drivers;
 }
 
@@ -118,6 +120,7 @@ export class ClusterServer {
   #epoch: Epoch | undefined;
   /** Defined in the state `stopping`. */
   #endedTenure: Tenure | undefined;
+  #survivedEpoch = 0;
   /** The arguments of `leave`. */
   #closing: { readonly options: CloseOptions; readonly done: () => void } | undefined;
 
@@ -255,8 +258,14 @@ export class ClusterServer {
     const isNews = this.#ports.loop.elapsedMs() - this.#commitSeenMs < STATUS_AGE_MS_MAX;
     const isUnsure = isNews && holder !== null && this.#ports.isConnected(holder);
     const hasLostHolder = isLost && !isUnsure && leader() === this.#name;
-    const version = this.#state.context.isWithdrawn ? null : this.version;
-    return { version, role: this.role, table: this.#table, hasLostHolder, unfit: this.#unfit };
+    return {
+      version: this.#state.context.isWithdrawn ? null : this.version,
+      role: this.role,
+      table: this.#table,
+      hasLostHolder,
+      unfit: this.#unfit,
+      survivedEpoch: this.#survivedEpoch,
+    };
   }
 
   #statusOf(server: string): ServerStatus | undefined {
@@ -374,8 +383,12 @@ export class ClusterServer {
   #boot(): void {
     const epoch = this.#held;
     const { tenure, relay, drivers } = epoch;
+    const survivedEpoch = (): number => {
+      const others = this.#peers.values().map(({ status }) => status.survivedEpoch ?? 0);
+      return Math.max(this.#survivedEpoch, ...others);
+    };
     tenure.readRows(null, (rows) => {
-      drivers.start({ tenure, relay, rows }, (error) => {
+      drivers.start({ tenure, relay, rows, survivedEpoch }, (error) => {
         if (this.#epoch !== epoch) return;
         const { version } = this;
         if (error === undefined) this.#send({ type: 'driversBooted' });
@@ -392,6 +405,7 @@ export class ClusterServer {
     const { tenure, relay } = this.#held;
     this.#epoch = undefined;
     this.#endedTenure = tenure;
+    this.#survivedEpoch = tenure.claimed.epoch;
     tenure.end();
     relay.close();
     this.link.disconnectLocally();

@@ -23,6 +23,8 @@ export interface ServerStatus {
   readonly hasLostHolder: boolean;
   /** The version that the server has given up, and the reason why its drivers did not boot. */
   readonly unfit?: { readonly version: string; readonly failure: Failure } | undefined;
+  /** The last epoch of this server that has ended while its process lived; see `probation.ts`. */
+  readonly survivedEpoch?: number;
 }
 
 export interface ClusterView {

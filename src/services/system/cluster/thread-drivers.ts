@@ -59,7 +59,7 @@ export class ThreadDrivers implements Drivers {
   #booted!: Promise<void>;
   /** A new version writes nothing until all its drivers have booted, so the old one can return. */
   #heldWrites: (() => void)[] | undefined;
-  #epoch: (Omit<DriverEpoch, 'rows'> & { readonly probation: Probation }) | undefined;
+  #epoch: (Pick<DriverEpoch, 'tenure' | 'relay'> & { readonly probation: Probation }) | undefined;
 
   /**
    * `versionCell` is that of the store's actor system. Rejects with `ACTOR_FAILED`, or with `USAGE`
@@ -83,11 +83,11 @@ export class ThreadDrivers implements Drivers {
     this.#parts = parts;
   }
 
-  start({ tenure, relay, rows }: DriverEpoch, done: (error?: Error) => void): void {
+  start({ tenure, relay, rows, survivedEpoch }: DriverEpoch, done: (error?: Error) => void): void {
     const { definition, version, options } = this.#parts;
     const { system, counters, placements } = this.opened;
     assert(this.#epoch === undefined, 'the drivers serve only one epoch');
-    const probation = new Probation(tenure, PROCESS_LOOP);
+    const probation = new Probation(tenure, PROCESS_LOOP, survivedEpoch);
     const isChecked = tenure.claimed.version === version;
     this.#epoch = { tenure, relay, probation };
     try {
