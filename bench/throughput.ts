@@ -75,12 +75,12 @@ interface TargetCase extends Case {
 }
 
 /**
- * Each replica gets its own process in the overview, if etcd runs too or the servers are distant.
- * So it does in any comparison with etcd at a distance, where a lease would favour one process.
+ * Each replica gets its own process in a comparison with etcd, whose members are processes too. So
+ * it does in the overview if the servers are distant, where a lease would favour one process.
  */
 function serversOf({ option, isSet, isOverview, against }: RunContext): number {
   const isDistant = option('latency') > 0 && option('loss') === 0 && option('fsync') !== 0;
-  const isCluster = against.includes('etcd') ? isOverview || isDistant : isOverview && isDistant;
+  const isCluster = against.includes('etcd') || (isOverview && isDistant);
   return option(isCluster && !isSet('servers') ? 'replicas' : 'servers');
 }
 
@@ -422,8 +422,8 @@ function validate(context: RunContext): void {
   if (option('loss') > 0 && (servers > 1 || against.length > 0)) {
     throw usage('--loss works only within one process: remove --against and servers');
   }
-  if (option('latency') > 0 && servers !== replicasOf(context) && against.includes('etcd')) {
-    throw usage('--latency against etcd needs a process per replica: remove servers and fsync=0');
+  if (servers !== replicasOf(context) && against.includes('etcd')) {
+    throw usage('a comparison with etcd needs a process per replica: remove the option servers');
   }
   if (option('port') === 0 && (servers > 1 || option('raft') + option('kv') === 0)) {
     throw usage('these options leave nothing to measure: remove port=0');
@@ -452,9 +452,8 @@ function notesOf(context: RunContext): string[] {
   const lease = 'In one process, reads use a lease. --option servers=3 measures separate servers.';
   if (against.length === 0) return hasLease ? [cold, lease] : [cold];
   const members = counted(replicasOf(context), 'member');
-  const layout = serversOf(context) === replicasOf(context) ? '' : ' in separate processes';
   const differences = [
-    ...(against.includes('etcd') ? [`etcd: ${members}${layout}, gRPC.`] : []),
+    ...(against.includes('etcd') ? [`etcd: ${members}, gRPC.`] : []),
     ...(against.includes('redis') ? ['Redis: one copy, no replication.'] : []),
   ];
   return [[cold, 'All systems have the same fsync and warm-up.', ...differences].join(' ')];
