@@ -45,17 +45,24 @@ export function isRecorded({ stage }: PinnedCode): boolean {
   return Atomics.load(stage, 0) === STAGES.recorded;
 }
 
-/** The files must not change until the first threads have all loaded them. */
-export function loadPinned(url: string, code: PinnedCode): Promise<UserModule> {
+/**
+ * The files must not change until the first threads have all loaded them. If one of those threads
+ * fails, the caller must end the others.
+ */
+export async function loadPinned(url: string, code: PinnedCode): Promise<UserModule> {
   const { stage } = code;
+  // The hooks that are registered last run first, so those of this file see the others' results.
+  if (!helpImportsOf([])) return loadModule(url);
   const found = Atomics.compareExchange(stage, 0, STAGES.empty, STAGES.recording);
-  if (found === STAGES.recorded) return replay(url, stage.buffer);
-  // The hooks that are registered last run first, so those of `record` see the others' results.
-  if (found === STAGES.recording || !helpImportsOf([])) return loadModule(url);
-  return record(url, code).then((module) => {
-    Atomics.store(stage, 0, STAGES.recorded);
-    return module;
-  });
+  if (found === STAGES.recorded) {
+    replay(stage.buffer);
+    return UserModule.load(url);
+  }
+  const module = await (found === STAGES.empty ? record(url, code) : loadModule(url));
+  // The first threads need the recording too, for the files that the module imports only later.
+  await Atomics.waitAsync(stage, 0, STAGES.recording).value;
+  replay(stage.buffer);
+  return module;
 }
 
 async function record(url: string, { stage, paths }: PinnedCode): Promise<UserModule> {
@@ -85,10 +92,12 @@ async function record(url: string, { stage, paths }: PinnedCode): Promise<UserMo
   }
   stage.buffer.grow(STAGE_BYTES + bytes.length);
   new Uint8Array(stage.buffer).set(bytes, STAGE_BYTES);
+  Atomics.store(stage, 0, STAGES.recorded);
+  Atomics.notify(stage, 0);
   return module;
 }
 
-function replay(url: string, memory: SharedArrayBuffer): Promise<UserModule> {
+function replay(memory: SharedArrayBuffer): void {
   const { resolved, loaded }: Recording = JSON.parse(Buffer.from(memory, STAGE_BYTES).toString());
   helpImportsOf(Object.values(resolved).map((it) => it.url));
   registerHooks({
@@ -101,7 +110,6 @@ function replay(url: string, memory: SharedArrayBuffer): Promise<UserModule> {
       return result ? { ...result, shortCircuit: true } : next(file, context);
     },
   });
-  return UserModule.load(url);
 }
 
 function isPinned(url: string): boolean {

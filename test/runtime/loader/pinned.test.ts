@@ -11,7 +11,9 @@ import { projectWith } from '../../tools/cli/user-project.js';
 const THREAD = `const { parentPort, workerData: { loader, url, code } } = require('worker_threads');
   import(loader)
     .then(({ loadPinned }) => loadPinned(url, code))
-    .then(async (module) => parentPort.postMessage(await module.named('all')()));`;
+    .then((module) => parentPort.postMessage((all = module.named('all')).name));
+  let all;
+  parentPort.once('message', async () => parentPort.postMessage(await all()));`;
 
 const FILES = {
   'main.ts': `import { a } from './a'; import b from './b.cjs'; import c from './c.json';
@@ -28,21 +30,25 @@ const FILES = {
   'node_modules/modern/index.js': 'export default 1;',
 };
 
-test('a later thread runs the pinned code after its files are edited or deleted', async (t) => {
+test('each thread runs the pinned code after its files are edited or deleted', async (t) => {
   const folder = projectWith(t, FILES);
   const url = pathToFileURL(join(folder, 'main.ts')).href;
   const code = newPinnedCode((await hashModule(url)).files.map(([path]) => path));
   const loader = import.meta.resolve('../../../src/runtime/loader/pinned.js');
   const load = async () => {
     const thread = new Worker(THREAD, { eval: true, workerData: { loader, url, code } });
-    return (await once(thread, 'message'))[0];
+    await once(thread, 'message');
+    return async () => {
+      thread.postMessage('import the rest');
+      return (await once(thread, 'message'))[0];
+    };
   };
   const ones = Array(7).fill(1);
-  t.same(await load(), ones);
+  const first = await Promise.all([load(), load()]);
   for (const [name, text] of Object.entries(FILES)) {
     writeFileSync(join(folder, name), text.replace('1', '2'));
   }
-  t.same(await load(), ones, 'edited');
+  for (const valuesOf of [...first, await load()]) t.same(await valuesOf(), ones, 'edited');
   for (const name of Object.keys(FILES)) if (name !== 'later.ts') rmSync(join(folder, name));
-  t.same(await load(), ones, 'deleted');
+  t.same(await (await load())(), ones, 'deleted');
 });
