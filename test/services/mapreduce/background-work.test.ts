@@ -53,6 +53,24 @@ test('mapreduce: endless background work delays at most two attempts', async (t)
   await backgroundWork.ended(10);
 });
 
+test('mapreduce: an attempt waits for the rest of a response on a silent connection', async (t) => {
+  const active: string[] = [];
+  const backgroundWork = new BackgroundWork({ active: () => [...active], warn: t.fail });
+  const emit = () => t.throws(() => backgroundWork.calledLate('emit', 'map'));
+  await backgroundWork.begin();
+  active.push('TCPSocketWrap');
+  backgroundWork.watchEmitter(emit);
+  const ended = backgroundWork.ended(60_000);
+  // The attempt looks at its work in the next turn. The response continues after that.
+  setImmediate(() => setImmediate(emit));
+  await t.rejects(ended, { message: /emit was called after map had ended/ });
+
+  await backgroundWork.begin();
+  active.push('TCPSocketWrap');
+  backgroundWork.watchEmitter(emit);
+  await t.resolves(backgroundWork.ended(10), 'a connection that stays idle fails no attempt');
+});
+
 test('mapreduce: an attempt waits for each kind of request in the thread pool', async (t) => {
   const path = join(t.testdir({ file: 'text' }), 'file');
   // This name server replies with a query's own bytes, marked as an empty answer.

@@ -103,31 +103,37 @@ export class BackgroundWork {
   async ended(stalledMs: number): Promise<void> {
     const endMs = performance.now() + Math.min(WAIT_MS_MAX, stalledMs / 2);
     const isConnectionInUse = this.#connections.watchUse();
-    const workSince = (before: readonly string[]): string[] => {
-      const kinds = [...without(this.#active(), before), ...this.#requests.pending()];
-      return kinds.filter((kind) => !CONNECTION_KINDS.has(kind) || isConnectionInUse());
+    const isWork = (kind: string) => !CONNECTION_KINDS.has(kind) || isConnectionInUse();
+    const activeSince = (before: readonly string[]): string[] => {
+      return [...without(this.#active(), before), ...this.#requests.pending()];
+    };
+    const awaited = (): string[] => {
+      return activeSince(this.#before).filter((it) => (this.#timeouts.get(it) ?? 0) < TIMEOUTS_MAX);
     };
     // One turn of the event loop settles all promises that wait only for other promises.
     await nextTurn();
-    const unfinished = await this.#waitFor(endMs, 1, () => {
-      return workSince(this.#before).filter((it) => (this.#timeouts.get(it) ?? 0) < TIMEOUTS_MAX);
-    });
-    // Each poll costs a garbage collection, so these polls back off.
-    const emitting = await this.#waitFor(endMs, 2, () => {
-      const kinds = [...workSince(this.#before), ...workSince(this.#beforeLoad ?? this.#before)];
+    const unfinished = await this.#waitFor(endMs, 1, () => awaited().filter(isWork));
+    // This wait includes new connections that look idle, because one may have received only the
+    // first part of a response. Each poll costs a garbage collection, so these polls back off.
+    const remaining = await this.#waitFor(endMs, 2, () => {
+      const work = [this.#before, this.#beforeLoad ?? this.#before].flatMap(activeSince);
+      const kinds = [...awaited(), ...work.filter(isWork)];
       return kinds.length > 0 && this.#canEmit() ? kinds : [];
     });
+    const emitting = remaining.filter(isWork);
     this.#requests.stop();
     if (this.#lateCall !== undefined) throw this.#lateCall;
     if (emitting.length > 0) {
       throw new AppError(
         `map has ended, but work that it started (${emitting.join(', ')}) can still call emit; ` +
-          'await that work in map, for example with for…of instead of forEach(async …), and keep ' +
-          'no reference to emit after map returns',
+          'await that work in map, for example with for…of instead of forEach(async …), or stop ' +
+          'it, as with clearTimeout. Keep no reference to emit after map returns',
       );
     }
+    for (const kind of new Set([...unfinished, ...remaining])) {
+      this.#timeouts.set(kind, (this.#timeouts.get(kind) ?? 0) + 1);
+    }
     if (unfinished.length === 0) return;
-    for (const kind of unfinished) this.#timeouts.set(kind, (this.#timeouts.get(kind) ?? 0) + 1);
     this.#warn(
       `the app is still running background work (${unfinished.join(', ')}); await or stop that ` +
         'work, because the job does not wait for it any longer',
