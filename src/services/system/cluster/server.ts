@@ -45,8 +45,6 @@ const RETRY_MS = 5_000;
 
 /** The drivers of one epoch. They have loaded the module, and wait for their rows. */
 export interface Drivers extends RelayTarget {
-  /** A driver has crashed, and would restart with the code of another version, so it stays down. */
-  readonly isOutdated?: boolean;
   /** Checks the rows, boots, and records a new version. After `stop`, `done` is ignored. */
   start(epoch: DriverEpoch, done: (error?: Error) => void): void;
   /** Starts no more promises, and waits for the running ones. */
@@ -83,7 +81,7 @@ export interface ServerPorts {
   leader(): string | undefined;
   /** Tries to move that leader to this server, which saves each commit a round trip. */
   requestLeadership(): void;
-  /** Passes an error if the module does not load, or is no longer that of this version. */
+  /** Passes an error if the module does not load. */
   loadDrivers(done: (drivers: Drivers | Error) => void): void;
   report(event: ServerReport): void;
 }
@@ -222,8 +220,7 @@ export class ClusterServer {
     if (vacancy && this.#state.matches({ role: { standby: 'watching' } })) {
       if (isTurnOf(view, this.#name, vacantMs)) this.#send({ type: 'tableVacant', vacancy });
     } else if (this.role === 'active') {
-      const version = this.#drivers?.isOutdated ? null : this.version;
-      if (shouldHandOver(view, this.#name, version)) this.#send({ type: 'handoverNeeded' });
+      if (shouldHandOver(view, this.#name, this.version)) this.#send({ type: 'handoverNeeded' });
     }
     this.#announce('ifChanged');
   }

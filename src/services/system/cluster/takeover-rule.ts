@@ -86,11 +86,8 @@ export function isTurnOf(view: ClusterView, server: string, vacantMs: number): b
   return position >= 0 && vacantMs >= position * TURN_MS;
 }
 
-/**
- * Whether the active server should hand over: for a deploy, or because it is being drained.
- * `version` is null if the server can no longer run all of its version.
- */
-export function shouldHandOver(view: ClusterView, server: string, version: string | null): boolean {
+/** Whether the active server should hand over: for a deploy, or because it is being drained. */
+export function shouldHandOver(view: ClusterView, server: string, version: string): boolean {
   const isUnwanted = wantedVersion(view) !== version || !view.servers.includes(server);
   return isUnwanted && candidatesIn(view).length > 0;
 }
