@@ -6,6 +6,10 @@
 import { VIEWS } from './structured-format.js';
 import { isTemporalClass } from './temporal.js';
 
+/** Undefined in a browser, which cannot detect a proxy. */
+export const isProxy: ((value: unknown) => boolean) | undefined =
+  globalThis.process?.getBuiltinModule?.('node:util').types.isProxy;
+
 /** The classes that decoding restores, apart from errors and Temporal values. */
 const KEPT_CLASSES = new Set([
   ...['Object', 'Array', 'Date', 'Map', 'Set', 'RegExp', 'ArrayBuffer'],

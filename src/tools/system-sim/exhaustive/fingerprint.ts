@@ -5,6 +5,7 @@ import {
   builtInClassOf,
   hasPrivateMembers,
   isError,
+  isProxy,
 } from '../../../runtime/structured/built-ins.js';
 import { isTemporalClass, temporalText } from '../../../runtime/structured/temporal.js';
 import { nameOfPeer, senderIfAny } from '../../../services/system/messaging/peers.js';
@@ -12,8 +13,6 @@ import type { Constants } from './constants.js';
 
 /** Deeper data would overflow the stack. Messages and records have the same limit. */
 const DEPTH_MAX = 1000;
-/** A browser cannot detect a proxy. */
-const isProxy = globalThis.process?.getBuiltinModule?.('node:util').types.isProxy;
 
 /** The search cannot model the module. The message continues the words "not run, because". */
 export class UnsupportedModule extends Error {}
