@@ -43,6 +43,9 @@ export const CLUSTER_VERSION_3 = 3;
 /** The last version whose logs need no record in `log-ids`. */
 export const CLUSTER_VERSION_4 = 4;
 
+/** The last version whose systems start with three replicas on any number of servers. */
+export const CLUSTER_VERSION_7 = 7;
+
 /** Whether this release can read the data of this version. */
 export function isSupportedVersion(version: unknown): version is number {
   if (typeof version !== 'number' || !Number.isInteger(version)) return false;

@@ -15,11 +15,13 @@ import {
   withoutServer,
   withServerFields,
 } from './edits.js';
+import { mayShrink, stayingVoters } from './group-size.js';
 import {
   allGroups,
   committedVoters,
   dataGroups,
   type GroupLayout,
+  type GroupSizing,
   groupOf,
   groupTitle,
   hasJoined,
@@ -101,7 +103,23 @@ export type ServerCommand =
       readonly server: string;
     }
   /** Cancels the move whose new replica is `node`. */
-  | { readonly type: 'cancelMove'; readonly gid: GroupId; readonly node: string };
+  | { readonly type: 'cancelMove'; readonly gid: GroupId; readonly node: string }
+  // The remaining commands need cluster version 8.
+  | { readonly type: 'reportSizing'; readonly server: string; readonly sizing: GroupSizing }
+  /** Adds a replica on `server`. Ignored unless the layout's number is still `number`. */
+  | {
+      readonly type: 'growGroup';
+      readonly number: number;
+      readonly gid: GroupId;
+      readonly server: string;
+    }
+  /** Removes the replica `node`. Ignored unless the layout's number is still `number`. */
+  | {
+      readonly type: 'shrinkGroup';
+      readonly number: number;
+      readonly gid: GroupId;
+      readonly node: string;
+    };
 
 export type RefusalCode = 'USAGE' | 'UNKNOWN_GROUP' | 'LAST_GROUP' | 'BUSY' | 'REFUSED';
 
@@ -164,6 +182,14 @@ export function execute(
       return moveReplica(layout, command);
     case 'cancelMove':
       if (layout.moving?.to !== command.node) return layout;
+      return afterReplicaEvent(layout, command, 'removeRequested');
+    case 'reportSizing':
+      return reportSizing(layout, command);
+    case 'growGroup':
+      if (command.number !== layout.number) return layout;
+      return withNewReplica(layout, requireGroup(layout, command.gid), command.server)[0];
+    case 'shrinkGroup':
+      if (command.number !== layout.number) return layout;
       return afterReplicaEvent(layout, command, 'removeRequested');
     default:
       return refuse('the controller does not know this command: upgrade all servers');
@@ -305,6 +331,15 @@ function moveServer(layout: StoreLayout, command: Command<'moveServer'>): StoreL
   return withServerFields(layout, server, { place });
 }
 
+/** `fixed` is refused while a drain needs a group to shrink. The server repeats its report. */
+function reportSizing(layout: StoreLayout, command: Command<'reportSizing'>): StoreLayout {
+  const { server, sizing } = command;
+  if (requireServer(layout, server).sizing === sizing) return layout;
+  const next = withServerFields(layout, server, { sizing });
+  if (sizing === 'fixed') assertDrainsCanFinish(next);
+  return next;
+}
+
 function drain(layout: StoreLayout, name: string, unreachable: Unreachable): StoreLayout {
   if (wasRemoved(layout, name) || requireServer(layout, name).isLeaving === true) return layout;
   const movable = withMovableReplicas(layout, name, unreachable);
@@ -423,7 +458,10 @@ function withMovableReplicas(
   }, layout);
 }
 
-/** Each replica on a draining server needs a server that has no replica of the same group. */
+/**
+ * Each replica on a draining server needs a server that has no replica of the same group, unless
+ * the group may shrink and keeps a running majority.
+ */
 function assertDrainsCanFinish(layout: StoreLayout, unreachable: Unreachable = []): void {
   if (layout.servers === undefined) return;
   const staying = stayingServers(layout);
@@ -433,6 +471,12 @@ function assertDrainsCanFinish(layout: StoreLayout, unreachable: Unreachable = [
     const free = staying.filter((it) => !homes.includes(it));
     const down = free.filter((it) => unreachable.includes(it));
     if (free.length - down.length >= draining.length) continue;
+    if (mayShrink(layout, group, free.length - down.length)) {
+      const voters = stayingVoters(layout, group);
+      const problem = whyNoMajority(layout, { gid: group.gid, voters }, unreachable);
+      if (problem !== undefined) refuse(`after the drain, ${problem}`);
+      continue;
+    }
     const remedy =
       free.length >= draining.length
         ? `start ${down.join(', ')} first`

@@ -1,5 +1,6 @@
 /** Explains to an operator why a drain or a replacement has not finished yet. */
 import { whyNoMajority } from './commands.js';
+import { mayShrink, stayingVoters } from './group-size.js';
 import {
   allGroups,
   committedVoters,
@@ -41,6 +42,9 @@ function obstacleOf(
   const taken = intact.map((node) => serverOf(layout, node));
   const free = stayingServers(layout).filter((name) => !taken.includes(name));
   if (free.some((name) => !unreachable.includes(name))) return undefined;
+  if (mayShrink(layout, group)) {
+    return whyNoMajority(layout, { gid, voters: stayingVoters(layout, group) }, unreachable);
+  }
   const remedy = free.length === 0 ? 'add a server' : `start ${free.join(' or ')}, or add a server`;
   return `${groupTitle(gid)} needs a running server that has none of its replicas: ${remedy}`;
 }

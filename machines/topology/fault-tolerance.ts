@@ -1,5 +1,6 @@
 /** How many failures a group survives, and the warnings for commands that lower that number. */
 import type { GroupId } from '../shards/configuration.js';
+import { hasReplicaPerServer } from './group-size.js';
 import {
   allGroups,
   dataGroups,
@@ -60,9 +61,12 @@ export function warningsOfChange(before: StoreLayout, after: StoreLayout): reado
     const isData = dataGroups(after).some((it) => it.gid === gid);
     const why = old && whyLower(toleranceOf(after, group), [toleranceOf(before, old)]);
     if (why === undefined) return isData ? warningsOfMove(before, after, { sources, gid }) : [];
+    const growth = hasReplicaPerServer(after)
+      ? 'run an odd number of servers'
+      : 'give it an odd number of replicas, each on its own server';
     const remedy = nodes.some((node) => isLost(after, node))
       ? 'start the replaced server with an empty data directory'
-      : 'give it an odd number of replicas, each on its own server';
+      : growth;
     return [`${groupTitle(gid)} now ${why}, with the replicas ${nodes.join(', ')}: ${remedy}`];
   });
 }

@@ -41,6 +41,9 @@ export interface GroupLayout {
   readonly epoch?: number;
 }
 
+/** Whether a server wants a replica of each group on each server; see `group-size.ts`. */
+export type GroupSizing = 'perServer' | 'fixed';
+
 export interface StoreServer {
   readonly name: string;
   /** The address at which the other servers reach this server: `HOST:PORT`. */
@@ -54,6 +57,8 @@ export interface StoreServer {
   readonly isLeaving?: boolean;
   /** The controller removes the server as soon as it has no replicas. */
   readonly isReplaced?: boolean;
+  /** Only the servers of a system report it, from cluster version 8 on. */
+  readonly sizing?: GroupSizing;
 }
 
 /** A new replica, `to`, that replaces the voter `from` in one membership change. */

@@ -3,10 +3,12 @@
  * all servers carry a similar load. These functions only propose; the controller decides.
  */
 import type { GroupId } from '../shards/configuration.js';
-import type { ServerCommand } from './commands.js';
+import { type ServerCommand, whyNoMajority } from './commands.js';
+import { hasReplicaPerServer, mayShrink, PER_SERVER_MAX, stayingVoters } from './group-size.js';
 import {
   allGroups,
   type GroupLayout,
+  isChanging,
   isLost,
   nodesOn,
   replicaState,
@@ -79,6 +81,8 @@ export function nextPlacement(layout: StoreLayout, reach: Reachability): ServerC
     });
     if (node === undefined) continue;
     if (node === layout.moving?.to) return { type: 'cancelMove', gid, node };
+    // A later `growGroup` chooses another server, if one is free.
+    if (hasReplicaPerServer(layout)) return { type: 'shrinkGroup', number, gid, node };
     const server = serverForReplica(layout, group, reach.unreachable);
     if (server !== undefined) return { type: 'moveReplica', number, gid, from: node, server };
   }
@@ -90,9 +94,9 @@ export function nextPlacement(layout: StoreLayout, reach: Reachability): ServerC
       const voters = wanted.filter((node) => replicaState(group, node) === 'voting');
       const homes = wanted.filter((it) => !isLost(layout, it)).map((it) => serverOf(layout, it));
       const free = (servers: readonly string[]) => servers.filter((it) => !homes.includes(it));
-      const [from, server] = rule({ layout, voters, targets, free });
-      if (from === undefined || server === undefined) continue;
-      return { type: 'moveReplica', number, gid: group.gid, from, server };
+      const view = { layout, group, voters, targets, free, unreachable: reach.unreachable };
+      const change = rule(view);
+      if (change !== undefined) return { ...change, number, gid: group.gid };
     }
   }
   return undefined;
@@ -100,6 +104,8 @@ export function nextPlacement(layout: StoreLayout, reach: Reachability): ServerC
 
 interface GroupView {
   readonly layout: StoreLayout;
+  readonly group: GroupLayout;
+  readonly unreachable: readonly string[];
   /** The replicas of the group that can be moved. */
   readonly voters: readonly string[];
   /** See `targetServers`. */
@@ -108,8 +114,45 @@ interface GroupView {
   readonly free: (servers: readonly string[]) => readonly string[];
 }
 
-/** Returns a replica that should move and its new server. Either is undefined if there is none. */
-type Rule = (view: GroupView) => readonly [from: string | undefined, server: string | undefined];
+type GroupChange =
+  | { readonly type: 'moveReplica'; readonly from: string; readonly server: string }
+  | { readonly type: 'growGroup'; readonly server: string }
+  | { readonly type: 'shrinkGroup'; readonly node: string };
+
+/** Returns the change that the group needs, or undefined if it needs none or must wait. */
+type Rule = (view: GroupView) => GroupChange | undefined;
+
+function move(from: string | undefined, server: string | undefined): GroupChange | undefined {
+  if (from === undefined || server === undefined) return undefined;
+  return { type: 'moveReplica', from, server };
+}
+
+/**
+ * Drops a replica of a drained server if no running server is free for it. The remaining voters
+ * must have a running majority, or the change would stall the group.
+ */
+const shrink: Rule = ({ layout, group, voters, targets, free, unreachable }) => {
+  if (isChanging(group) || free(targets).length > 0 || !mayShrink(layout, group)) return undefined;
+  const staying = stayingVoters(layout, group);
+  const node = voters.find((it) => {
+    const rest = { gid: group.gid, voters: voters.filter((other) => other !== it) };
+    return !staying.includes(it) && whyNoMajority(layout, rest, unreachable) === undefined;
+  });
+  return node === undefined ? undefined : { type: 'shrinkGroup', node };
+};
+
+/**
+ * Adds a replica on a server that has none. A larger group may need a larger majority, so the group
+ * grows only while all its voters are up.
+ */
+const grow: Rule = ({ layout, group, voters, targets, free }) => {
+  const [server] = free(targets);
+  if (!hasReplicaPerServer(layout) || isChanging(group) || server === undefined) return undefined;
+  const isUp = (node: string) =>
+    !isLost(layout, node) && targets.includes(serverOf(layout, node) ?? '');
+  if (voters.length >= PER_SERVER_MAX || !voters.every(isUp)) return undefined;
+  return { type: 'growGroup', server };
+};
 
 /**
  * Replaces a replica that has lost its disk. If the only servers without an intact replica of the
@@ -118,41 +161,55 @@ type Rule = (view: GroupView) => readonly [from: string | undefined, server: str
  * A drain was accepted because enough servers were free for it. If the drain needs all of them, the
  * lost replica is rebuilt on its own server, even if that server has another replica of the group.
  */
-const replaceLost: Rule = ({ layout, voters, targets, free }) => {
+const replaceLost: Rule = ({ layout, group, voters, targets, free }) => {
   const from = voters.find((node) => isLost(layout, node));
   const staying = stayingServers(layout);
   const freeCount = free(staying).length;
-  if (from === undefined || freeCount === 0) return [from, targets[0]];
   const draining = voters.filter((node) => !staying.includes(serverOf(layout, node) ?? ''));
+  if (from === undefined) return undefined;
+  if (freeCount === 0) {
+    const willBeDropped = draining.includes(from) && mayShrink(layout, group);
+    return willBeDropped ? undefined : move(from, targets[0]);
+  }
   const own = targets.find((it) => it === serverOf(layout, from));
-  return [from, own !== undefined && freeCount <= draining.length ? own : free(targets)[0]];
+  return move(from, own !== undefined && freeCount <= draining.length ? own : free(targets)[0]);
 };
 
 const emptyDraining: Rule = ({ layout, voters, targets, free }) => {
   const staying = stayingServers(layout);
   const from = voters.find((node) => !staying.includes(serverOf(layout, node) ?? ''));
-  return [from, free(targets)[0]];
+  return move(from, free(targets)[0]);
 };
 
 /** Moves a replica if one server has two replicas of the group and another server has none. */
 const separate: Rule = ({ layout, voters, targets, free }) => {
   const homes = voters.map((node) => serverOf(layout, node));
-  return [voters.find((_, at) => homes.indexOf(homes[at]) !== at), free(targets)[0]];
+  const from = voters.find((_, at) => homes.indexOf(homes[at]) !== at);
+  return move(from, free(targets)[0]);
 };
 
 /** Replaces a replica whose name includes no server, because other servers cannot reach it. */
 const rename: Rule = ({ layout, voters, targets }) => {
   const isShared = (layout.servers?.length ?? 0) > 1;
   const from = isShared ? voters.find((node) => !node.includes('@')) : undefined;
-  return [from, targets.find((it) => it === layout.origin)];
+  const origin = targets.find((it) => it === layout.origin);
+  return move(from, origin);
 };
 
 const balance: Rule = ({ layout, voters, targets, free }) => {
   const [least = '', most = ''] = [targets[0], targets.at(-1)];
   const isUneven = nodesOn(layout, most).length - nodesOn(layout, least).length > IMBALANCE_MAX;
   const from = isUneven ? voters.find((node) => serverOf(layout, node) === most) : undefined;
-  return [from, free([least])[0]];
+  return move(from, free([least])[0]);
 };
 
 /** The placement rules, most urgent first. */
-const RULES: readonly Rule[] = [replaceLost, emptyDraining, separate, rename, balance];
+const RULES: readonly Rule[] = [
+  shrink,
+  replaceLost,
+  emptyDraining,
+  separate,
+  rename,
+  grow,
+  balance,
+];

@@ -37,7 +37,7 @@ export interface ClusterOptions
   extends Omit<JoinOptions, 'certs'>,
     Pick<ReplicaGroupOptions, 'electionMs' | 'telemetry'>,
     CapacityOptions {
-  /** The number of copies of the data; default 3. */
+  /** The number of copies of the data; default: one on each server, from 3 to 7. */
   readonly replicas?: number;
 }
 

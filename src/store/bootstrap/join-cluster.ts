@@ -1,11 +1,14 @@
 /** Validates the cluster options and finds the server's cluster, before the store starts. */
 
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { CLUSTER_VERSION_7 } from '../../../actors/cluster-version.js';
 import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
 import { CLUSTER_FILE } from '../../runtime/storage/directory/data-directory.js';
 import { assertContent } from '../../runtime/storage/files/layout-file.js';
 import { metadataMissing } from '../../runtime/storage/files/metadata-errors.js';
+import { isNewerThan } from '../../runtime/storage/files/version-file.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import { type Content, rsmOptions } from '../replicas/options.js';
@@ -18,7 +21,7 @@ import { stateSettingsOf } from '../replicas/session-ttl.js';
 import { type ClusterMember, removalNotice } from '../topology/cluster-member.js';
 import {
   type AskedSize,
-  CLUSTER_SIZE,
+  clusterSizeFor,
   readStoreLayout,
   sizeOf,
 } from '../topology/sharded-layout.js';
@@ -67,6 +70,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   const workload = { content, code, importsHash };
   const { sessionTtlMicros } = rsmOptions(options);
   const stateSettings = stateSettingsOf({ sessionTtlMicros });
+  const startsPerServer = options.content?.hasReplicaPerServer === true && !hasOldConsent(dataDir);
   const found = await bootstrap({
     ...options,
     dataDir,
@@ -74,7 +78,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     workload: { ...workload, stateSettings },
     sessionTtlMicros,
     isRestoreExclusive: options.content?.isRestoreExclusive,
-    wishes: sizeOf(options, CLUSTER_SIZE),
+    wishes: sizeOf(options, clusterSizeFor(join.length, { startsPerServer })),
     warn: (message, event) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;
       handleEarlyEvent(options, { ...line, fields: undefined }, event);
@@ -98,6 +102,7 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     cluster,
     place: own.place,
     members,
+    startsPerServer,
     whereabouts,
     saveWhereabouts: (changed) => {
       writeClusterFile(dataDir, { ...found, whereabouts: changed }, true);
@@ -114,4 +119,12 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     certificates,
     ...(certs !== undefined && { certs }),
   };
+}
+
+/**
+ * Whether this server agreed to create its cluster below cluster version 8. Its peers may have
+ * started with the layout of that version, so this server must create the same layout.
+ */
+function hasOldConsent(dataDir: string): boolean {
+  return existsSync(resolve(dataDir, CLUSTER_FILE)) && !isNewerThan(dataDir, CLUSTER_VERSION_7);
 }

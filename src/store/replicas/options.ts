@@ -34,6 +34,8 @@ export interface Content {
   readonly importsHash?: string | undefined;
   /** A user's state machine, which cannot be split by key. It is one shard of one group. */
   readonly isIndivisible?: boolean;
+  /** In a cluster, each group has a replica on each server, unless `replicas` is set. */
+  readonly hasReplicaPerServer?: boolean;
   /** Two servers with different restored data refuse to start, instead of waiting for a fix. */
   readonly isRestoreExclusive?: boolean;
   /** Names the source of the warnings about memory and disk space; default `store`. */

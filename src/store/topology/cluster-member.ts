@@ -19,6 +19,8 @@ export interface ClusterMember extends Pick<ActorSystemOptions, 'listen' | 'cert
   saveWhereabouts(whereabouts: Whereabouts): void;
   /** All servers, this one included. */
   readonly members: readonly StoreServer[];
+  /** Whether a new layout follows `Content.hasReplicaPerServer`. All initial servers must agree. */
+  readonly startsPerServer: boolean;
   /** The reply to a bootstrapping server that requests this server's identity. */
   readonly introduction: object;
   /** The TLS files of the peer port. Undefined without `certs`. */

@@ -31,6 +31,7 @@ import {
   type Damage,
   dataGroups,
   type GroupLayout,
+  type GroupSizing,
   isChanging,
   isLost,
   isOn,
@@ -61,6 +62,8 @@ export interface ReconcilerHost {
   /** Asks the other servers for their layouts, and passes their answers to `learn`. */
   askPeers(): void;
   isReachable(server: string): boolean;
+  /** Undefined unless this server runs a system at cluster version 8. `wake` follows a change. */
+  sizing(): GroupSizing | undefined;
   /** Stores the layout durably. If it returns false, the reconciler keeps the previous layout. */
   save(layout: StoreLayout): boolean;
   /** Starts a replica, and calls `failed` if it cannot boot. */
@@ -333,7 +336,10 @@ export class Reconciler {
     const { name: server, disk, place } = self;
     const listed = serverIn(this.#layout, server);
     if (listed?.disk === null) return { type: 'claimDisk', server, disk };
-    return listed?.place === place ? undefined : { type: 'moveServer', server, disk, place };
+    if (listed?.place !== place) return { type: 'moveServer', server, disk, place };
+    const sizing = this.#host.sizing();
+    if (sizing === undefined || sizing === listed.sizing) return undefined;
+    return { type: 'reportSizing', server, sizing };
   }
 
   // ---- membership
@@ -388,8 +394,8 @@ export class Reconciler {
   }
 
   /**
-   * Moves replicas between servers. Only the server that runs the controller's leader does this, so
-   * all moves are based on one server's view of which servers are down.
+   * Moves, adds and drops replicas. Only the server that runs the controller's leader does this, so
+   * all changes are based on one server's view of which servers are down.
    */
   #place(): void {
     if (this.#layout.servers === undefined) return;

@@ -5,6 +5,7 @@
 
 import { join } from 'node:path';
 import { MEMBERS_MAX } from '../../../machines/raft/configuration.js';
+import { replicasForServers } from '../../../machines/topology/group-size.js';
 import {
   addressOf,
   allGroups,
@@ -16,7 +17,6 @@ import {
   LAYOUT_VERSION,
   newGroup,
   type StoreLayout,
-  type StoreServer,
 } from '../../../machines/topology/layout.js';
 import { serversForGroup } from '../../../machines/topology/placement.js';
 import {
@@ -30,6 +30,7 @@ import { usage } from '../../runtime/support/errors.js';
 import { pendingRestoreFor } from '../backup/pending-restore.js';
 import { REPLICAS } from '../replicas/options.js';
 import type { ReplicaLayout } from '../replicas/replicas.js';
+import type { ClusterMember } from './cluster-member.js';
 import { admitNewReplicas } from './new-replicas.js';
 
 /** A new layout has version 1 until the controller adopts it. */
@@ -48,7 +49,7 @@ export type Dimension = (typeof DIMENSIONS)[number];
 export interface AskedLayout extends AskedSize {
   readonly content: string;
   /** This server and the initial servers, which get the replicas; default: a single server. */
-  readonly member?: { readonly name: string; readonly members: readonly StoreServer[] } | undefined;
+  readonly member?: Pick<ClusterMember, 'name' | 'members' | 'startsPerServer'> | undefined;
 }
 
 /** Fills in the omitted fields. Throws `USAGE` if a field is out of range. */
@@ -60,6 +61,14 @@ export function sizeOf(asked: AskedSize, defaults = DEFAULT_SIZE): typeof DEFAUL
     else throw usage(`a store has 1 to ${SIZE_MAX[what]} ${what}, not ${count}`);
   }
   return size;
+}
+
+/** The default size of a new cluster of `count` servers. */
+export function clusterSizeFor(
+  count: number,
+  { startsPerServer }: Pick<ClusterMember, 'startsPerServer'>,
+): typeof CLUSTER_SIZE {
+  return startsPerServer ? { ...CLUSTER_SIZE, replicas: replicasForServers(count) } : CLUSTER_SIZE;
 }
 
 /** Finds a field that matches neither the store's initial size nor its current size. */
@@ -184,7 +193,11 @@ export class ShardedLayout implements ReplicaLayout {
 
 function made({ content, member, ...asked }: AskedLayout): StoreLayout {
   const servers = member?.members;
-  const { groups, replicas, shards } = sizeOf(asked, servers && CLUSTER_SIZE);
+  const defaults = member && clusterSizeFor(member.members.length, member);
+  const { groups, replicas, shards } = sizeOf(asked, defaults);
+  // A store without redundant data does not need a redundant controller. A system's controller
+  // survives the same failures as its data.
+  const controllerCount = member?.startsPerServer ? replicas : Math.min(replicas, 3);
   const names = servers?.map(({ name }) => name) ?? [];
   const groupOf = (gid: number, count: number): GroupLayout => {
     const places = serversForGroup(names, { gid, replicas: count });
@@ -197,8 +210,7 @@ function made({ content, member, ...asked }: AskedLayout): StoreLayout {
     version: FIRST_VERSION,
     content,
     shards,
-    // A store without redundant data does not need a redundant controller.
-    controllers: groupOf(CONTROLLER_GROUP, Math.min(replicas, 3)).nodes,
+    controllers: groupOf(CONTROLLER_GROUP, controllerCount).nodes,
     first: { groups, replicas },
     groups: Array.from({ length: groups }, (_, at) => groupOf(at + 1, replicas)),
     ...(servers !== undefined && { servers }),

@@ -3,6 +3,7 @@
  * owns the layout, and this class runs the replicas that the layout puts on this server.
  */
 
+import { hasClusterVersion8 } from '../../../actors/cluster-version.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../../actors/mover/mover.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
@@ -375,7 +376,7 @@ export class ShardedTopology implements Topology {
       if (member !== undefined) this.#moveLeftoverAside(name + serverAddress(member.name));
     }
     this.placement.start();
-    void this.upgrade?.watch();
+    void this.upgrade?.watch().then(() => this.placement.wake());
     const notice = removalNotice(member?.name ?? '');
     const removed = this.removed.then(() => Promise.reject(usage(notice)));
     const quietMs = member === undefined ? QUIET_MS.alone : QUIET_MS.inCluster;
@@ -505,6 +506,11 @@ export class ShardedTopology implements Topology {
       },
       askPeers: () => this.peers?.askPeers(),
       isReachable: (server) => this.peers?.isReachable(server) ?? true,
+      sizing: () => {
+        const cluster = { clusterVersion: () => replicas.system.clusterVersion };
+        if (!this.#content.hasReplicaPerServer || !hasClusterVersion8(cluster)) return undefined;
+        return this.#given.replicas === undefined ? 'perServer' : 'fixed';
+      },
       save: (layout) => this.#save(layout),
       start: (group, node, failed) => this.#start(group, node, failed),
       removed: () => this.#resolveRemoved(),

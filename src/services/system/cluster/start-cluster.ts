@@ -21,6 +21,7 @@ const TABLE: Content = {
   name: CONTENT,
   module: new URL('./table/replica.js', import.meta.url),
   isIndivisible: true,
+  hasReplicaPerServer: true,
   isRestoreExclusive: true,
   warnsAs: 'system',
   capacity: { remedy: 'remove members, or discard dead letters' },

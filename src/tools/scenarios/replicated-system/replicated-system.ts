@@ -1,5 +1,5 @@
 /**
- * Scenario `replicated-system`: three servers run a bank as `startSystem({ join })` does, with the
+ * Scenario `replicated-system`: three or five servers run a bank as `startSystem` does, with the
  * production code for takeovers, commits, sessions and drivers. The table has no Raft here, because
  * other scenarios check Raft. The scenario causes its own faults, which include wrong hints that
  * make two servers active at once.
@@ -15,7 +15,7 @@ import { BankChecker } from './checker.js';
 import { DRIVERS } from './incarnation.js';
 import { type Cluster, ServerProcess } from './server-process.js';
 import { TableHost } from './table-host.js';
-import { MILLI, Network, SERVERS, TABLE } from './threads.js';
+import { MILLI, Network, TABLE } from './threads.js';
 
 const SECOND = 1000 * MILLI;
 /** The requests continue for this long after the faults. */
@@ -23,13 +23,14 @@ const LAST_REQUESTS_MICROS = SECOND;
 const CLOCK_ERRORS_MS = [0, 500, -500, 20_000, -20_000, 7_200_000, -7_200_000];
 const ROLLBACK_MS_MAX = 3_000;
 const DEPLOY_POLL_MICROS = 200 * MILLI;
+const SERVERS_MIN = 3;
 const NO_TIMEOUT_MS = 3_600_000;
 
 export const replicatedSystem: Scenario = {
   name: 'replicated-system',
   description: "A system's actors survive the loss of their server, and each call applies once.",
-  defaultNodes: SERVERS.length,
-  drawNodes: () => SERVERS.length,
+  defaultNodes: SERVERS_MIN,
+  drawNodes: (random) => random.pick([3, 5] as const),
   hasSmallLimits: true,
   ...injectedBugs(CLUSTER_BUGS),
   rareStates: [
@@ -55,20 +56,21 @@ class BankRun {
   #lastId = 0;
   #healedAt = Infinity;
 
-  constructor({ sim, random, isCalm, hasBug }: World) {
+  constructor({ sim, random, nodes, isCalm, hasBug }: World) {
     const bug = Object.entries(CLUSTER_BUGS).find(([name]) => hasBug(name))?.[1];
     const parts = { sim, bug, network: new Network(sim), checker: new BankChecker(sim) };
     const table = new TableHost(parts);
+    const servers = Array.from({ length: Math.max(nodes, SERVERS_MIN) }, (_, at) => `s${at + 1}`);
     this.#cluster = {
       ...parts,
       table,
       random: sim.stream('threads'),
       processes: new Map(),
-      servers: SERVERS,
+      servers,
       rollBack: (it) => this.#rollBack(it),
     };
     this.#random = random;
-    for (const name of SERVERS) this.#start(name);
+    for (const name of servers) this.#start(name);
     this.#repeat(random.pick([100, 300]) * MILLI, LAST_REQUESTS_MICROS, () => this.#request());
     if (isCalm) return;
     parts.network.lossPpm = random.pick([0, 10_000, 100_000]);
@@ -192,7 +194,7 @@ class BankRun {
     const restart = ({ name }: ServerProcess, micros: Micros) =>
       sim.after(micros, () => this.#start(name));
     const isolate: Fault = ({ name }, micros) => {
-      for (const end of [...SERVERS, TABLE]) {
+      for (const end of [...this.#cluster.servers, TABLE]) {
         network.cut(name, end, micros);
         network.cut(end, name, micros);
       }

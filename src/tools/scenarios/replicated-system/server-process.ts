@@ -18,7 +18,7 @@ import { accountIn, BANK, type BankEvent, NAMES, type Statement, statementOf } f
 import { awaitStart } from './deploys.js';
 import { SimDrivers } from './drivers.js';
 import type { TableHost, TableParts } from './table-host.js';
-import { FreezingThread, SERVERS } from './threads.js';
+import { FreezingThread } from './threads.js';
 
 const LOAD_MS_MAX = 300;
 
@@ -42,7 +42,7 @@ export class ServerProcess {
   #application!: RemoteApplication;
   drivers: SimDrivers | undefined;
   /** This server's opinions, which may be wrong. */
-  leader: string | undefined = SERVERS[0];
+  leader: string | undefined;
   readonly disconnectedUntil = new Map<string, Micros>();
   /** The unanswered requests. */
   readonly #pending = new Set<{ readonly text: string }>();
@@ -54,11 +54,12 @@ export class ServerProcess {
     this.name = name;
     const clock = cluster.processes.get(name)?.main.clock ?? { errorMs: 0 };
     this.main = new FreezingThread(cluster.sim, cluster.random, clock);
+    this.leader = cluster.servers[0];
     this.#cluster = cluster;
     this.version = version;
     this.#table = cluster.table.clientOf(name, this.main);
     const earlier = [...cluster.processes.values()].filter((it) => it.hasStarted);
-    this.#table.control({ type: 'register', server: name, servers: SERVERS }, (it) =>
+    this.#table.control({ type: 'register', server: name, servers: cluster.servers }, (it) =>
       this.#serve(it, earlier),
     );
   }
@@ -183,7 +184,7 @@ export class ServerProcess {
           });
         });
       },
-      servers: () => SERVERS.map((name) => ({ name })),
+      servers: () => this.#cluster.servers.map((name) => ({ name })),
       isConnected,
       leader: () => this.leader,
       requestLeadership: () => {},

@@ -6,7 +6,6 @@ import type { Simulation } from '../../sim/simulation.js';
 import { SimThread } from '../sim-thread.js';
 
 export const MILLI = 1000;
-export const SERVERS = ['s1', 's2', 's3'];
 /** The name of the table as the end of a link. */
 export const TABLE = 'table';
 

@@ -6,6 +6,7 @@ import {
   membersOf,
 } from '../../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
+import { hasReplicaPerServer } from '../../../../machines/topology/group-size.js';
 import {
   allGroups,
   type GroupLayout,
@@ -16,6 +17,8 @@ import {
   nodesOn,
   type StoreLayout,
   serverIn,
+  serverOf,
+  stayingServers,
 } from '../../../../machines/topology/layout.js';
 import { type Cluster, controllerOf, newestState, type ReplicaRecord } from './cluster.js';
 
@@ -43,6 +46,20 @@ export function checkDeletion({ sim, replicas }: Cluster, deleted: ReplicaRecord
       'topology.S80',
       `deleting ${deleted.name} lost the last copy of shard ${held.join(', ')}`,
     );
+}
+
+/** Records that a run has exercised the groups that have a replica on each server. */
+export function noteSizes({ sim }: Cluster, layout: StoreLayout): void {
+  if (!hasReplicaPerServer(layout)) return;
+  const staying = stayingServers(layout);
+  for (const { nodes, removing = [] } of allGroups(layout)) {
+    if (new Set(nodes.map((node) => serverOf(layout, node))).size === 5) {
+      sim.sometimes('topology: a group has a replica on each of five servers');
+    }
+    if (removing.some((node) => !staying.includes(serverOf(layout, node) ?? ''))) {
+      sim.sometimes('topology: a group has shrunk for a drain');
+    }
+  }
 }
 
 /** L13. Returns what has not finished yet, or undefined if the cluster matches its layout. */
@@ -74,6 +91,9 @@ export function unfinished(cluster: Cluster): string | undefined {
 function unfinishedGroup(cluster: Cluster, layout: StoreLayout, group: GroupLayout) {
   if (groupState(group) !== 'serving') return `is ${groupState(group)}`;
   if (isChanging(group)) return `is adding [${group.adding}] and removing [${group.removing}]`;
+  const homes = group.nodes.map((node) => serverOf(layout, node));
+  const empty = stayingServers(layout).find((name) => !homes.includes(name));
+  if (hasReplicaPerServer(layout) && empty !== undefined) return `has no replica on ${empty}`;
   const contexts = group.nodes.map((node) => contextOf(cluster, node));
   const dead = group.nodes.find((node, at) => contexts[at] === undefined || isLost(layout, node));
   if (dead !== undefined) return `has the dead replica ${dead}`;

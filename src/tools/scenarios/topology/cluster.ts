@@ -48,6 +48,8 @@ export interface Cluster<Server = ServerRecord> {
   readonly random: Prng;
   /** The replicas of each server share a thread, and therefore a journal. */
   readonly sharesThreads: boolean;
+  /** There are five servers, and they ask for a replica of each group on each server. */
+  readonly isPerServer: boolean;
   /** Servers run short of memory or disk space. */
   readonly hasShortages: boolean;
   /** The configuration number of each append that was sent while no shard was moving. */

@@ -35,7 +35,7 @@ import { inMemorySnapshots } from '../memory-snapshots.js';
 import { SimEndpoint, SimThread } from '../sim-thread.js';
 import { smallLog } from '../small-log.js';
 import { CheckedShard } from './checked-shard.js';
-import { checkDeletion } from './checks.js';
+import { checkDeletion, noteSizes } from './checks.js';
 import { type Cluster, checkersOf, newestState, type ReplicaRecord } from './cluster.js';
 import { ServerSpace } from './server-space.js';
 
@@ -255,6 +255,10 @@ export class SimServer {
         const isListed = other.layout?.servers?.some(({ name }) => name === this.name) ?? true;
         return isListed && this.canReach(other);
       },
+      sizing: () => {
+        const { isPerServer, oldLogs } = this.#cluster;
+        return isPerServer && oldLogs?.isWriting !== true ? 'perServer' : undefined;
+      },
       save: (layout) => {
         this.#save(layout, client);
         return true;
@@ -281,6 +285,7 @@ export class SimServer {
         if (this.#cluster.sim.actor(name).isAlive) mover?.readdress(controllers);
       }
     }
+    noteSizes(this.#cluster, layout);
     this.layout = layout;
   }
 

@@ -2,7 +2,8 @@
  * A sharded store on four servers, with the real controller, reconcilers and admin requests. Two
  * operators change its topology during the faults. Servers are cut off and stall, one may lose its
  * disk or a log, and removed servers come back empty. Some seeds also stop all servers for an
- * upgrade; see `old-logs.ts`.
+ * upgrade; see `old-logs.ts`. Some have a fifth server, and groups that grow and shrink with the
+ * servers, as those of a system do.
  */
 
 import { DEFAULT_MOVER } from '../../../../actors/mover/mover.js';
@@ -62,6 +63,8 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
   ),
   ...['join', 'leave', 'drain'].map((type) => `topology: ${type} cancelled`),
   'topology: a group was retired',
+  'topology: a group has a replica on each of five servers',
+  'topology: a group has shrunk for a drain',
   'topology: a removed server exited',
   'topology: a disk failed',
   'topology: a log went missing',
@@ -89,7 +92,8 @@ export class TopologyRun {
   constructor(world: World, bug: TopologyBug | undefined) {
     const cluster = clusterOf(world, bug);
     this.#cluster = cluster;
-    for (const name of SERVERS) cluster.servers.set(name, new SimServer(name, cluster));
+    const names = cluster.isPerServer ? [...SERVERS, 'e'] : SERVERS;
+    for (const name of names) cluster.servers.set(name, new SimServer(name, cluster));
     const founders = this.#servers.slice(0, cluster.random.uniform(3, 4));
     const layout = firstLayout(cluster, founders);
     for (const server of founders) server.layout = layout;
@@ -337,6 +341,7 @@ function clusterOf({ sim, isCalm }: World, bug: TopologyBug | undefined): Cluste
     bug,
     oldLogs: isOld ? new OldLogs(sim, bug) : undefined,
     sharesThreads: bug === undefined && sim.stream('plan.threads').bernoulli(1, 2),
+    isPerServer: bug === undefined && sim.stream('plan.sizing').bernoulli(1, 4),
     hasShortages: isShort && !isCalm,
     settledAppends: new Map(),
     shards: random.pick([3, 6] as const),
