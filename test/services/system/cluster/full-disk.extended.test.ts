@@ -22,7 +22,9 @@ function refusalOn(server: Server): Promise<string | undefined> {
 }
 
 for (const role of ['active', 'standby'] as const) {
-  test(`a full disk on the ${role} server refuses calls, and loses nothing`, { skip }, async (t) => {
+  test(`a full disk on the ${role} server refuses calls, and loses nothing`, {
+    skip,
+  }, async (t) => {
     const cluster = await clusterOf(t, { bank: BANK });
     const all = await cluster.startAll('bank');
     const [active, standby, other] = await cluster.roles(all[0] as Server);
@@ -32,7 +34,8 @@ for (const role of ['active', 'standby'] as const) {
     await transfers.progress(other);
 
     limitFileSize(full, 1);
-    for (const server of all) await until(async () => (await refusalOn(server)) === 'DISK_FULL full');
+    for (const server of all)
+      await until(async () => (await refusalOn(server)) === 'DISK_FULL full');
     for (const server of all) await transfers.stop(server);
     for (const server of all) {
       t.same(await transfers.accountsOn(server), transfers.expected, 'messages and reads continue');
