@@ -3,7 +3,7 @@ import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { clusterOf, type Server } from '../services/system/cluster/processes.js';
-import { BANK, holdersOn, Transfers } from '../services/system/cluster/transfers.js';
+import { BANK, holdersOn, replicaCountOn, Transfers } from '../services/system/cluster/transfers.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { until } from '../until.js';
 import { PREVIOUS, previousRelease, skip } from './previous-release.js';
@@ -11,10 +11,6 @@ import { PREVIOUS, previousRelease, skip } from './previous-release.js';
 file.setTimeout(0);
 
 const NAMES = [...'abcde'];
-
-async function replicaCountOn(server: Server): Promise<number> {
-  return server.run(async ({ system }) => (await system.admin().settleMembers(1)).length);
-}
 
 test('upgrade: balances stay exact, and five servers then survive two losses', {
   skip,
@@ -40,8 +36,8 @@ test('upgrade: balances stay exact, and five servers then survive two losses', {
   await progress();
 
   for (const [at, old] of servers.entries()) {
-    // The first server runs the new release from the second round on.
-    if (PREVIOUS.clusterVersion < 8) t.equal(await replicaCountOn(servers[0] as Server), 3);
+    // The controller and the table's group keep three replicas each until the last upgrade.
+    if (PREVIOUS.clusterVersion < 8) t.equal(await replicaCountOn(servers[0] as Server), 6);
     await transfers.stop(old);
     await old.close();
     servers[at] = await start('new', old.name);

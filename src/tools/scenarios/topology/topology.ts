@@ -341,7 +341,7 @@ function clusterOf({ sim, isCalm }: World, bug: TopologyBug | undefined): Cluste
     bug,
     oldLogs: isOld ? new OldLogs(sim, bug) : undefined,
     sharesThreads: bug === undefined && sim.stream('plan.threads').bernoulli(1, 2),
-    isPerServer: bug === undefined && sim.stream('plan.sizing').bernoulli(1, 4),
+    isPerServer: bug === undefined && sim.stream('plan.five-servers').bernoulli(1, 4),
     hasShortages: isShort && !isCalm,
     settledAppends: new Map(),
     shards: random.pick([3, 6] as const),

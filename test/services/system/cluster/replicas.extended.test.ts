@@ -3,7 +3,7 @@ import { t as file, type Test, test } from 'tap';
 import { freePorts } from '../../../store/bootstrap/fleet.js';
 import { until } from '../../../until.js';
 import { clusterOf, type Server } from './processes.js';
-import { BANK, holdersOn, Transfers } from './transfers.js';
+import { BANK, holdersOn, replicaCountOn, Transfers } from './transfers.js';
 
 file.setTimeout(0);
 
@@ -28,7 +28,7 @@ async function starterOf(t: Test, initial: string, options: object = {}) {
 test('a new cluster of five survives two losses, and replaces a lost server', async (t) => {
   const start = await starterOf(t, 'abcde');
   const [a, b, c, d, e] = await start('abcde');
-  t.equal(await holdersOn(a), 'abcde', 'from the first start on');
+  t.equal(await replicaCountOn(a), 10, 'from the first start on');
   const transfers = new Transfers();
   await transfers.start(e);
   await transfers.progress(e);
@@ -61,7 +61,7 @@ test('a cluster grows with its servers, and drains shrink it to three replicas',
   await c.run(({ system }) => system.admin().remove('a'));
   await a.kill();
   await c.run(({ system }) => system.admin().replace('b', 'e'));
-  t.equal(await holdersOn(c), 'cde');
+  await until(async () => (await holdersOn(c)) === 'cde');
   await t.rejects(drain('d'), { code: 'USAGE', message: /start another server/ });
   await transfers.progress(c);
   await transfers.stop(c);
@@ -71,11 +71,7 @@ test('a cluster grows with its servers, and drains shrink it to three replicas',
 test('with the option replicas, a drain moves replicas and keeps their number', async (t) => {
   const start = await starterOf(t, 'abcd', { replicas: 3 });
   const [a] = await start('abcd');
-  const count = async () => {
-    const servers: { replicas: string[] }[] = await a.run(({ system }) => system.admin().servers());
-    return servers.flatMap(({ replicas }) => replicas).length;
-  };
-  t.equal(await count(), 6);
+  t.equal(await replicaCountOn(a), 6);
   await a.run(({ system }) => system.admin().drain('b'));
-  t.equal(await holdersOn(a), 'acd');
+  await until(async () => (await holdersOn(a)) === 'acd');
 });

@@ -1,5 +1,6 @@
 /** A bank for the servers of `processes.ts`, and a load of transfers whose balances are known. */
-import { isDeepStrictEqual } from 'node:util';
+import { isJoint } from '../../../../machines/raft/configuration.js';
+import type { StoreReport } from '../../../../src/store/topology/shard-admin.js';
 import { until } from '../../../until.js';
 import type { Server } from './processes.js';
 
@@ -92,13 +93,28 @@ export class Transfers {
   }
 }
 
-/** The servers with a replica, such as `abc`, if the table's group and the controller agree. */
+/**
+ * The servers of the voters, such as `abc`. Undefined unless all running replicas of the controller
+ * and of the table's group report the same servers, and no membership change.
+ */
 export async function holdersOn(server: Server): Promise<string | undefined> {
-  const [controller, table] = await server.run(({ system }) => {
-    const admin = system.admin();
-    return Promise.all([admin.settleMembers(0), admin.settleMembers(1)]);
+  const { controller, groups }: StoreReport = await server.run(({ system }) =>
+    system.admin().status(),
+  );
+  const replicas = [controller, ...groups].flatMap((group) => group.replicas);
+  const views = replicas.flatMap(({ status }) => {
+    if (status === null) return [];
+    if (isJoint(status.configuration)) return [undefined];
+    const homes = status.configuration.voters.map((node) => node.split('@')[1]);
+    return [homes.toSorted().join('')];
   });
-  const homesOf = (nodes: string[]) => nodes.map((it) => it.split('@')[1]).toSorted();
-  const homes = homesOf(table);
-  return isDeepStrictEqual(homesOf(controller), homes) ? homes.join('') : undefined;
+  return new Set(views).size === 1 ? views[0] : undefined;
+}
+
+/** The number of replicas of the controller and of the table's group together. */
+export function replicaCountOn(server: Server): Promise<number> {
+  return server.run(async ({ system }) => {
+    const servers: { replicas: string[] }[] = await system.admin().servers();
+    return servers.flatMap(({ replicas }) => replicas).length;
+  });
 }
