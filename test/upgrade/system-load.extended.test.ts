@@ -3,7 +3,12 @@ import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { clusterOf, type Server } from '../services/system/cluster/processes.js';
-import { BANK, holdersOn, replicaCountOn, Transfers } from '../services/system/cluster/transfers.js';
+import {
+  BANK,
+  holdersOn,
+  replicaCountOn,
+  Transfers,
+} from '../services/system/cluster/transfers.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { until } from '../until.js';
 import { PREVIOUS, previousRelease, skip } from './previous-release.js';

@@ -2,7 +2,7 @@
 import { t as file } from 'tap';
 import { simulate } from '../../../src/tools/sim-api/index.js';
 import { firstOrRest, repeatTest, scaledTest } from '../../repeats.js';
-import { recordedFirst } from './seed-batch.js';
+import { checkSample, recordedFirst } from './seed-batch.js';
 
 file.setTimeout(0);
 
@@ -38,6 +38,22 @@ for (const bug of firstOrRest(['backup-without-pause', 'restore-reuses-versions'
     t.end();
   });
 }
+
+scaledTest(
+  'servers: groups with a replica on each server grow and shrink under faults',
+  async (t) => {
+    checkSample(t, {
+      seeds: 7,
+      seedsMax: SEEDS_MAX,
+      sample: [15],
+      run: (seed) => simulate({ scenario: 'servers', seed, durationMicros: 15_000_000 }),
+      reached: [
+        'topology: a group has a replica on each of five servers',
+        'topology: a group has shrunk for a drain',
+      ],
+    });
+  },
+);
 
 repeatTest('servers: S46 allows the paused shard clocks of cluster version 2', async (t) => {
   t.same(simulate({ scenario: 'servers', seed: 1878, durationMicros: 30_000_000 }).violations, []);
