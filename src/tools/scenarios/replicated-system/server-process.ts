@@ -15,12 +15,12 @@ import {
   type Refusal,
 } from '../../../services/system/messaging/messages.js';
 import { accountIn, BANK, type BankEvent, NAMES, type Statement, statementOf } from './bank.js';
-import { awaitStart } from './deploys.js';
 import { SimDrivers } from './drivers.js';
 import type { TableHost, TableParts } from './table-host.js';
 import { FreezingThread } from './threads.js';
 
 const LOAD_MS_MAX = 300;
+const POLL_MS = 50;
 
 /** The environment of all processes. */
 export interface Cluster extends TableParts {
@@ -217,4 +217,36 @@ export class ServerProcess {
     });
     return this.drivers;
   }
+}
+
+/** Waits as `startSystem` does. `earlier` has the processes whose starts had resolved before. */
+function awaitStart(
+  { sim, bug, servers, checker, rollBack }: Cluster,
+  process: ServerProcess,
+  earlier: readonly ServerProcess[],
+  rule: StartRule,
+): void {
+  const { name, main, version } = process;
+  const recordedAtStart = Math.max(0, checker.recordedVersions.length - 1);
+  const check = (): void => {
+    // A server that seems to be down does not count.
+    const isMisled = process.disconnectedUntil.size > 0;
+    const others = earlier.filter((it) => it.isServing && it.version === version);
+    if (isMisled || 2 * (others.length + 1) <= servers.length) return;
+    if (checker.recordedVersions.includes(version, recordedAtStart)) return;
+    const problem = `the start of ${name} resolves before its majority's version was active`;
+    sim.violate('system.deploy', problem);
+  };
+  const timer = main.every(POLL_MS, () => {
+    const outcome = bug?.startOutcome?.(process.server?.activeVersion) ?? rule.outcome();
+    if (outcome === 'waiting') return;
+    main.cancel(timer);
+    if (outcome === 'ready') {
+      process.hasStarted = true;
+      check();
+    } else {
+      sim.sometimes('system: a start rejects');
+      rollBack(process);
+    }
+  });
 }
