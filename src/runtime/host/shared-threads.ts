@@ -110,9 +110,10 @@ class Tenant implements Incarnation {
     return this.#host.thread;
   }
 
+  /** A tenant that ends without a request or an error has reached a final state. */
   ended(error: Error | undefined): void {
     this.#isDead = true;
-    const cause = this.#requested ?? 'stopped';
+    const cause = this.#requested ?? 'finished';
     const hasFailed = error !== undefined && cause !== 'killed';
     this.#resolveDead(hasFailed ? { cause: 'failed', actor: this.#actor, error } : { cause });
   }

@@ -297,11 +297,12 @@ class ThreadMain {
     };
   }
 
-  /** Stops the thread once the machines of all its actors are final. */
+  /** Ends each tenant whose machine is final, or a dedicated thread whose machines all are. */
   #finish(): void {
+    const finished = [...this.#hosted.values()].filter(({ actor }) => actor?.isFinished);
     const { length } = this.#boot.setups;
-    const isOver = length > 0 && length === this.#actors.length;
-    if (isOver && this.#actors.every((actor) => actor.isFinished)) detach(this.#stop('finished'));
+    if (length === 0) for (const tenant of finished) detach(this.#endTenant(tenant, true));
+    else if (finished.length === length) detach(this.#stop('finished'));
   }
 
   async #stop(reason: 'stopped' | 'finished'): Promise<void> {

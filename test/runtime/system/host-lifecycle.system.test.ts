@@ -210,6 +210,16 @@ test('host: a finished actor first sends the messages that wait for a slow disk'
   t.notMatch(JSON.stringify(events), /stored 3/, 'it takes no step while it waits');
 });
 
+test('host: a finished actor leaves its shared thread to the others', async (t) => {
+  const { system, event, tell, ask } = await scene(t);
+  const sharedThread = { index: 0, limits: {} };
+  for (const name of ['final', 'other']) await system.spawn({ name, module: UNRULY, sharedThread });
+  tell('final', 'end');
+  t.match(await event('exited'), { actor: 'final', death: { cause: 'finished' } });
+  t.throws(() => system.stats('final'), { code: 'NO_SUCH_ACTOR' }, 'its name is free');
+  await t.resolves(ask('other', 'ping'));
+});
+
 test('host: an actor that does not stop is killed, and close() works in any state', async (t) => {
   const { system, event, tell, ask } = await scene(t);
   const word = new SharedArrayBuffer(4);

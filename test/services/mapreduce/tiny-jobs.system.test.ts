@@ -51,6 +51,7 @@ test("only a tiny job runs a worker on the coordinator's thread", { skip }, asyn
     return count;
   };
   t.equal(await countThreads({}), 1);
+  t.equal(await countThreads({ network: { seed: 1 } }), 1);
   t.equal(await countThreads({ workers: 1 }), 2);
 });
 

@@ -60,9 +60,7 @@ export class JobActors implements JobControl {
     try {
       // Start the coordinator first, so that its mailbox can queue the workers' first requests.
       const isReplicated = options.replicatedCoordinator === true;
-      // A worker that loses the coordinator must exit, which it does only on its own thread.
-      const mayShare = firstWorkersCount < workersCount && !isReplicated && network === undefined;
-      const thread = mayShare ? TINY_JOB_THREAD : undefined;
+      const thread = firstWorkersCount < workersCount ? TINY_JOB_THREAD : undefined;
       const started: Promise<unknown>[] = [
         isReplicated ? actors.#replicate(input) : actors.#spawnCoordinator(input, thread),
       ];
