@@ -462,10 +462,8 @@ export class ActorSystem {
    *
    * @internal
    */
-  async drain(timeoutMs: number, waitsAgain: () => boolean = () => false): Promise<void> {
-    let waits = 1;
-    const counted = (): boolean => waitsAgain() && ++waits > 0;
-    const busy = await drainThreads(timeoutMs, counted, {
+  async drain(timeoutMs: number, waitsAgain = (_waits: number) => false): Promise<void> {
+    const { busy, waits } = await drainThreads(timeoutMs, waitsAgain, {
       threads: () => this.#threads.values(),
       actorsOf: ({ thread }) => this.actors.filter((it) => this.#cell(it).thread.thread === thread),
       router: this.#router,

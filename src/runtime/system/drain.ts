@@ -22,18 +22,24 @@ interface DrainedSystem {
 }
 
 /**
- * Resolves with the actors that are still busy after `timeoutMs`, or earlier with none. Each time
- * that `waitsAgain` returns true, the wait continues for another `timeoutMs`.
+ * Resolves with the actors that are still busy after `timeoutMs`, or earlier with none. At each
+ * timeout, `waitsAgain` gets the number of waits so far, and may ask for another `timeoutMs`.
  */
 export async function drainThreads(
   timeoutMs: number,
-  waitsAgain: () => boolean,
+  waitsAgain: (waits: number) => boolean,
   system: DrainedSystem,
-): Promise<Address[]> {
+): Promise<{ busy: Address[]; waits: number }> {
   const { router } = system;
+  let waits = 1;
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<undefined>((resolve) => {
-    const expire = (): unknown => (waitsAgain() ? timer?.refresh() : resolve(undefined));
+    const expire = (): void => {
+      if (waitsAgain(waits)) {
+        waits++;
+        timer?.refresh();
+      } else resolve(undefined);
+    };
     timer = setTimeout(expire, Math.min(timeoutMs, TIMER_MS_MAX));
   });
   /** The input count of each actor in the previous round, or -1 if the actor was busy. */
@@ -48,7 +54,8 @@ export async function drainThreads(
     const round = (await Promise.race([timeout, Promise.all(answers)]))?.flat();
     if (round === undefined) {
       const isBlocked = counts.size === 0 || performance.now() > askedMs + BLOCKED_MS;
-      return [...new Set([...busy, ...(isBlocked ? [...silent].flatMap(system.actorsOf) : [])])];
+      const blocked = isBlocked ? [...silent].flatMap(system.actorsOf) : [];
+      return { busy: [...new Set([...busy, ...blocked])], waits };
     }
     router.receiveNow();
     const isBusy = round.some((it) => it.isBusy) || router.nextDeadline() !== undefined;
@@ -59,5 +66,5 @@ export async function drainThreads(
     if (isBusy) await sleep(BUSY_PAUSE_MS);
   }
   clearTimeout(timer);
-  return [];
+  return { busy: [], waits };
 }

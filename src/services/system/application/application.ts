@@ -138,10 +138,9 @@ async function stop(
   Atomics.store(counters, SYSTEM_COUNTERS.finishesPromises, Number(finishPromises));
   Atomics.store(counters, SYSTEM_COUNTERS.closing, 1);
   const backupsEnded = opened.backups?.close();
-  let times = 1;
-  const waitsAgain = (): boolean => {
+  const waitsAgain = (waits: number): boolean => {
     const hasWaited = Atomics.exchange(counters, SYSTEM_COUNTERS.waitsForPromise, 0) === 1;
-    return hasWaited && ++times <= DEFAULT_DRAIN.timesMax;
+    return hasWaited && waits < DEFAULT_DRAIN.timesMax;
   };
   if (drainMs === undefined) await system.drain(DEFAULT_DRAIN.ms, waitsAgain);
   else if (drainMs > 0) await system.drain(drainMs);
