@@ -2,6 +2,7 @@
  * Converts an actor's error to plain data that can be sent between threads. Structured cloning
  * would lose the error's class and code, and throws on values that it cannot clone.
  */
+
 import {
   ConclaveError,
   codeOf,
@@ -9,6 +10,7 @@ import {
   type ErrorCode,
   messageOf,
 } from '../support/errors.js';
+import { primitiveFieldsOf } from '../support/primitive-fields.js';
 
 export interface Failure {
   readonly name: string;
@@ -27,7 +29,11 @@ export function describeFailure(thrown: unknown, depth = 4): Failure {
   const { name, stack, cause } = thrown;
   const message = messageOf(thrown);
   const code = codeOf(thrown);
-  const fields = primitiveFieldsOf(thrown);
+  const described = ['name', 'message', 'stack', 'cause', code !== undefined && 'code'];
+  // A log in JSON could not hold a `bigint` or undefined.
+  const fields = primitiveFieldsOf(thrown).filter(([key, value]) => {
+    return !described.includes(key) && typeof value !== 'bigint' && value !== undefined;
+  });
   return {
     name: String(name),
     message: String(message),
@@ -48,16 +54,6 @@ export function failureError(failure: Failure): Error {
   Object.assign(error, failure.fields, { name });
   if (stack !== undefined) error.stack = stack;
   return error;
-}
-
-/** It calls no getter, and omits a `bigint`, which a log in JSON could not hold. */
-function primitiveFieldsOf(error: Error): [string, unknown][] {
-  const described = ['name', 'message', 'stack', 'cause', codeOf(error) !== undefined && 'code'];
-  return Object.keys(error).flatMap((key) => {
-    const { value } = Object.getOwnPropertyDescriptor(error, key) ?? {};
-    const isPrimitive = value === null || ['string', 'number', 'boolean'].includes(typeof value);
-    return isPrimitive && !described.includes(key) ? [[key, value]] : [];
-  });
 }
 
 function isErrorCode(code: unknown): code is ErrorCode {

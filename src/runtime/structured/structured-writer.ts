@@ -4,7 +4,9 @@
  * keep a custom `name` and `code`, and the errors that they contain. Views that share a buffer are
  * decoded with separate buffers, each holding only the visible bytes.
  */
+
 import { ByteWriter } from '../../../actors/codec/bytes.js';
+import { isPrimitive } from '../support/primitive-fields.js';
 import { builtInClassOf, isError, kindOf, opaqueClassOf } from './built-ins.js';
 import { ERROR_FIELDS, ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
 import { isTemporalClass, TEMPORAL_ADVICE, temporalText } from './temporal.js';
@@ -373,8 +375,8 @@ function holdsErrors(value: unknown): boolean {
 
 /** Whether decoding restores the value itself. Its parts are not examined. */
 function isData(value: unknown): boolean {
-  if (typeof value !== 'object') return typeof value !== 'function' && typeof value !== 'symbol';
-  if (value === null || isError(value)) return true;
+  if (typeof value !== 'object' || value === null) return isPrimitive(value);
+  if (isError(value)) return true;
   const prototype = Object.getPrototypeOf(value);
   return prototype === Object.prototype || prototype === null || !!builtInClassOf(value);
 }
@@ -395,8 +397,7 @@ function fieldPasses(value: object, key: string, test: (field: unknown) => boole
  * as causes.
  */
 function isKeptInCopy(owner: object, key: string, field: unknown): boolean {
-  if (typeof field !== 'object' || field === null || key === 'cause') return true;
-  if (holdsErrors(field)) return true;
+  if (isPrimitive(field) || key === 'cause' || holdsErrors(field)) return true;
   return key === 'errors' && !Object.prototype.propertyIsEnumerable.call(owner, key);
 }
 

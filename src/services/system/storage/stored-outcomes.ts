@@ -2,9 +2,11 @@
  * Stores the outcome of a promise whose step has failed. Each later start repeats that step, so the
  * promise, which may be a payment, does not run again.
  */
+
 import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import { copyData } from '../../../../actors/copy-data.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { primitiveFieldsOf } from '../../../runtime/support/primitive-fields.js';
 import {
   type ActorState,
   encodeRecord,
@@ -86,8 +88,7 @@ export function repairAdvice(record: Uint8Array | undefined, { isUnhandled = fal
 function copyOfRejection(error: unknown): unknown {
   if (Array.isArray(error)) return error.map(copyOfRejection);
   if (typeof error !== 'object' || error === null || error instanceof Error) return error;
-  const isPrimitive = (it: unknown): boolean => Object(it) !== it && typeof it !== 'symbol';
-  return Object.fromEntries(Object.entries(error).filter(([, it]) => isPrimitive(it)));
+  return Object.fromEntries(primitiveFieldsOf(error));
 }
 
 export function unstorable(error: unknown): StoredOutcome {
