@@ -26,6 +26,9 @@ export class ValueRule {
 export const BOOLEAN = new ValueRule('a boolean', (it) => typeof it === 'boolean');
 export const STRING = new ValueRule('a string', (it) => typeof it === 'string');
 export const FUNCTION = new ValueRule('a function', (it) => typeof it === 'function');
+export const OBJECT = new ValueRule('an object', (it) => {
+  return typeof it === 'object' && it !== null && !Array.isArray(it);
+});
 export const NUMBER = new ValueRule(
   'a number',
   (it) => typeof it === 'number' && !Number.isNaN(it),
@@ -110,10 +113,10 @@ function kindOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 
-/** Suggests the nearest option: one that `name` misspells, or else the only one that it begins. */
+/** Suggests an option that `name` misspells, or else the only one that is longer or shorter. */
 function adviceFor(name: string, known: readonly string[]): string {
-  const longer = known.filter((it) => it.startsWith(name));
-  const nearest = known.find((it) => isNear(name, it)) ?? (longer.length === 1 && longer[0]);
+  const alike = known.filter((it) => it.startsWith(name) || name.startsWith(it));
+  const nearest = known.find((it) => isNear(name, it)) ?? (alike.length === 1 && alike[0]);
   if (nearest) return `did you mean '${nearest}'?`;
   return known.length === 0 ? 'it takes no options' : `its options are: ${known.join(', ')}`;
 }

@@ -3,11 +3,17 @@ import type { AnyEventObject, AnyStateMachine, InputFrom, SnapshotFrom } from 'x
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { Model } from '../../runtime/support/history-types.js';
-import type { NamesOf } from '../../runtime/support/misspelt.js';
+import {
+  BOOLEAN,
+  checkOptions,
+  FUNCTION,
+  type NamesOf,
+  NUMBER,
+  OBJECT,
+} from '../../runtime/support/misspelt.js';
 import type { RetryOptions } from '../../runtime/support/retry-policy.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
 import type { SystemMigrate } from './deploys/migration.js';
-import { checkFields } from './fields.js';
 import { APPLICATION } from './messaging/addresses.js';
 import { checkConcurrency, checkRetries } from './promise-options.js';
 import { type RequestsFor, requestsOf, type SystemRequests } from './requests.js';
@@ -279,35 +285,35 @@ const SYSTEM = Symbol.for('conclave.system');
 /** `@` and `#` have a meaning in addresses. The router limits a name's length too. */
 const ACTOR_NAME = /^[^\s@#\p{Cc}]+$/u;
 
-/** The `typeof` of each field. Undefined accepts any value. */
+/** A field without a rule is validated separately, or accepts any value. */
 const SYSTEM_FIELDS: NamesOf<SystemSource> = {
-  actors: 'object',
-  families: 'object',
+  actors: OBJECT,
+  families: OBJECT,
   lossy: undefined,
-  concurrency: 'object',
-  requests: 'object',
-  invariant: 'function',
-  eventually: 'function',
-  sometimes: 'object',
-  within: 'function',
-  linearizable: 'object',
-  memory: 'function',
-  stubs: 'object',
-  faults: 'object',
+  concurrency: OBJECT,
+  requests: OBJECT,
+  invariant: FUNCTION,
+  eventually: FUNCTION,
+  sometimes: OBJECT,
+  within: FUNCTION,
+  linearizable: OBJECT,
+  memory: FUNCTION,
+  stubs: OBJECT,
+  faults: OBJECT,
 };
 const ACTOR_FIELDS: NamesOf<SystemActor> = {
   machine: undefined,
   input: undefined,
-  persist: 'boolean',
-  keepDeadlines: 'boolean',
-  retries: 'object',
-  idempotencyKeyTtlMs: 'number',
-  migrate: 'function',
+  persist: BOOLEAN,
+  keepDeadlines: BOOLEAN,
+  retries: OBJECT,
+  idempotencyKeyTtlMs: NUMBER,
+  migrate: FUNCTION,
 };
 const FAMILY_FIELDS: NamesOf<SystemFamily> = {
   ...ACTOR_FIELDS,
-  membersMax: 'number',
-  expireAfterMs: 'number',
+  membersMax: NUMBER,
+  expireAfterMs: NUMBER,
 };
 
 /**
@@ -328,8 +334,8 @@ export function defineSystem<
   StubNames extends string = string,
 >(config: SystemSource<M, Memory, F, StubNames>): SystemDefinition<M, F>;
 export function defineSystem(config: SystemSource): SystemDefinition {
-  checkFields('defineSystem', config, SYSTEM_FIELDS);
-  const { actors = {}, families = {} } = config;
+  checkOptions('defineSystem', config, SYSTEM_FIELDS);
+  const { actors = {}, families = {} } = config ?? {};
   const names = [...Object.keys(actors), ...Object.keys(families)];
   if (names.length === 0) {
     throw usage('defineSystem needs actors or families, as in actors: { a: { machine } }');
@@ -369,8 +375,9 @@ function checkActor(kind: 'actor' | 'family', name: string, actor: SystemActor):
   }
   const otherVersion = unsupportedVersionOf(actor) ?? unsupportedVersionOf(actor?.machine);
   if (otherVersion !== undefined) throw usage(`${where} has ${otherVersion}`);
-  if (!isMachine(actor)) checkFields(where, actor, kind === 'actor' ? ACTOR_FIELDS : FAMILY_FIELDS);
-  if (!isMachine(actor.machine)) {
+  const fields = kind === 'actor' ? ACTOR_FIELDS : FAMILY_FIELDS;
+  if (!isMachine(actor)) checkOptions(where, actor, fields);
+  if (!isMachine(actor?.machine)) {
     throw usage(`${where} needs an XState 5 machine, as in ${name}: { machine }`);
   }
   if (actor.keepDeadlines && !actor.persist) {
@@ -397,7 +404,7 @@ function checkModel(model: Model | undefined): void {
 }
 
 function checkFaults(faults: SystemFaults, actors: readonly string[]): void {
-  checkFields("'faults'", faults, DEFAULT_FAULTS);
+  checkOptions("'faults'", faults, DEFAULT_FAULTS);
   for (const [kind, value = true] of Object.entries(faults)) {
     checkSelection(`faults.${kind}`, value, actors);
   }

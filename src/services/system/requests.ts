@@ -1,8 +1,9 @@
 /** The field `requests` of a system: the events that the search sends, as the application would. */
+
 import type { AnyActorLogic, AnyEventObject, EventFromLogic } from 'xstate';
 import type { Address } from '../../../actors/ports.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
-import { checkFields, typeOf } from './fields.js';
+import { BOOLEAN, checkOptions, NUMBER, OBJECT, STRING } from '../../runtime/support/misspelt.js';
 import { memberAddress } from './messaging/addresses.js';
 import { encodeMessage } from './messaging/messages.js';
 
@@ -90,7 +91,7 @@ interface RequestingSystem {
   readonly requests?: object;
 }
 
-const REQUEST_FIELDS = { send: undefined, times: 'number', as: 'string', create: 'boolean' };
+const REQUEST_FIELDS = { send: undefined, times: NUMBER, as: STRING, create: BOOLEAN };
 const FAMILY_FIELDS = { keys: undefined, events: undefined };
 
 /** Lists the requests by name, then by key, then by event. Throws `USAGE` for a malformed one. */
@@ -113,7 +114,7 @@ function requestsOfActor(name: string, entry: unknown): ListedRequest[] {
 
 function requestsOfFamily(name: string, entry: unknown): ListedRequest[] {
   const where = `requests.${name}`;
-  if (typeOf(entry) === 'object') checkFields(where, Object(entry), FAMILY_FIELDS);
+  if (OBJECT.accepts(entry)) checkOptions(where, Object(entry), FAMILY_FIELDS);
   const { keys, events } = Object(entry);
   if (!Array.isArray(keys) || !Array.isArray(events)) {
     const example = "{ keys: ['A', 'B'], events: ['start'] }";
@@ -131,7 +132,7 @@ function requestsOfFamily(name: string, entry: unknown): ListedRequest[] {
 function parse(request: unknown, where: string): Omit<ListedRequest, 'name' | 'address'> {
   const fields = Object(request);
   const isWrapped = 'send' in fields && !('type' in fields);
-  if (isWrapped) checkFields(`a request of ${where}`, fields, REQUEST_FIELDS);
+  if (isWrapped) checkOptions(`a request of ${where}`, fields, REQUEST_FIELDS);
   const { send, times = Infinity, as, create = true } = isWrapped ? fields : { send: request };
   const event = typeof send === 'string' ? { type: send } : send;
   if (typeof event?.type !== 'string') {

@@ -232,8 +232,8 @@ test('system: a misspelled or malformed field is refused', async (t) => {
   const machine = x.createMachine({});
   const configs = {
     "did you mean 'invariant'": { invariants: () => true },
-    "no field 'liveness'": { liveness: () => true },
-    'type function, not array': { invariant: [] },
+    "no option 'liveness'": { liveness: () => true },
+    'a function, not an array': { invariant: [] },
     "did you mean 'persist'": { actors: { a: { machine, persistent: true } } },
     'needs an XState 5 machine': { actors: { a: machine } },
     'has an XState 6 machine': {
@@ -247,12 +247,15 @@ test('system: a misspelled or malformed field is refused', async (t) => {
     "add 'persist: true'": { actors: { a: { machine, keepDeadlines: true } } },
     'an actor and a family': { families: { a: { machine } } },
     'a family cannot be named': { families: { 'a#b': { machine } } },
-    'must be 1 or more': { families: { b: { machine, membersMax: Number.NaN } } },
+    'must be 1 or more': { families: { b: { machine, membersMax: 0 } } },
+    'a number, not NaN': { families: { b: { machine, membersMax: Number.NaN } } },
+    "'b' needs an XState 5 machine": { actors: { b: undefined } },
     'plain function': { stubs: { read: promise } },
   };
   for (const [error, config] of Object.entries<any>(configs)) {
     t.throws(() => defineSystem({ actors: { a: { machine } }, ...config }), new RegExp(error));
   }
+  t.throws(() => defineSystem(undefined as never), /needs actors or families/);
 });
 
 test('system: a restart gives a promise its whole input, and an error its fields', async (t) => {

@@ -32,12 +32,12 @@ t.test('requests are listed for each actor, key and event', async (t) => {
 
 t.test('malformed requests are refused, with the remedy', async (t) => {
   const mistakes: [unknown, RegExp][] = [
-    [['pay'], /'requests' of defineSystem must be of type object, not array/],
+    [['pay'], /requests must be an object, not an array/],
     [{ stok: [] }, /names 'stok', which is no actor or family; the system has stock, order/],
     [{ toString: [] }, /names 'toString'/],
     [{ stock: 'count' }, /'stock' is an actor, so requests.stock must be a list/],
     [{ order: ['pay'] }, /'order' is a family, so requests.order must have two lists/],
-    [{ order: { keys: ['A'], event: [] } }, /no field 'event'; did you mean 'events'/],
+    [{ order: { keys: ['A'], event: [] } }, /no option 'event'; did you mean 'events'/],
     [{ order: { keys: [], events: ['pay'] } }, /has no keys/],
     [{ order: { keys: [1], events: ['pay'] } }, /must be a string/],
     [{ order: { keys: ['A', 'A'], events: ['pay'] } }, /lists the key 'A' twice/],
@@ -55,5 +55,5 @@ t.test('malformed requests are refused, with the remedy', async (t) => {
 });
 
 t.test("'within' must be a function", async (t) => {
-  t.throws(() => defineSystem({ ...parts, within: 6 as never }), /must be of type function/);
+  t.throws(() => defineSystem({ ...parts, within: 6 as never }), /within must be a function/);
 });
