@@ -191,8 +191,7 @@ function uuidOf(fill: FillBytes): string {
   const bytes = filled(fill, new Uint8Array(16));
   bytes[6] = ((bytes[6] as number) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] as number) & 0x3f) | 0x80;
-  const digits = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0'));
-  return digits.join('').replace(UUID_PARTS, '$1-$2-$3-$4-');
+  return bytes.toHex().replace(UUID_PARTS, '$1-$2-$3-$4-');
 }
 
 /** A uniform integer from 0 to `range` - 1, without modulo bias. The bytes are little-endian. */

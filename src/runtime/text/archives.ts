@@ -43,7 +43,5 @@ export function refuseArchive(head: Uint8Array): void {
 }
 
 function magicAt(head: Uint8Array, offset: number): string {
-  return [...head.subarray(offset, offset + MAGIC_BYTES_MAX)]
-    .map((byte) => byte.toString(16).padStart(2, '0'))
-    .join('');
+  return head.subarray(offset, offset + MAGIC_BYTES_MAX).toHex();
 }
