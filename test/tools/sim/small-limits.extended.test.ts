@@ -16,7 +16,12 @@ const IS_UPDATE = process.env['UPDATE'] === '1';
 /** A few hundred seeds usually suffice. */
 const SEEDS = Array.from({ length: 3000 }, (_, at) => at + 1);
 /** Scenarios pass their own small values for these limits. */
-const OVERRIDDEN = ['logCache.chunkBytes', 'redis.chunkBytes', 'redis.storeBytes'];
+const OVERRIDDEN = [
+  'logCache.chunkBytes',
+  'logCache.recentBytes',
+  'redis.chunkBytes',
+  'redis.storeBytes',
+];
 /** Short runs do not reach these limits, so each has a quick test instead. */
 const UNREACHED = ['kv.lockAllowanceBytes', 'redis.runShards', 'topology.removedServers'];
 const EXEMPT = [...OVERRIDDEN, ...UNREACHED];
