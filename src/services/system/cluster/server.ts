@@ -23,6 +23,7 @@ import type { CloseOptions } from '../options.js';
 import { ActiveLink, type ActiveServer, type LinkListener } from './calls/active-link.js';
 import { Relay, type RelayTarget } from './calls/relay.js';
 import { decodeFrame, TRAFFIC } from './calls/stream.js';
+import { MajorityClock } from './majority-clock.js';
 import { type Cancel, randomId, type TableClient } from './table/client.js';
 import type { ControlResult, TableProgress, TableRows, TableState } from './table/protocol.js';
 import {
@@ -110,6 +111,7 @@ export class ClusterServer {
   /** The last status that was sent, without the table's sequence. */
   #announced = '';
   readonly #ticker: Timer;
+  readonly #majorityClock: MajorityClock;
   #unfit: ServerStatus['unfit'];
   #cancelWait: Cancel | undefined;
   /** Defined from the end of `loading` until the drivers are stopped. */
@@ -160,6 +162,7 @@ export class ClusterServer {
     assert(slot > 0, 'a server has registered before it starts');
     this.#ports = ports;
     this.#name = name;
+    this.#majorityClock = new MajorityClock(loop);
     this.version = version;
     this.#table = progressOf(registered);
     this.#commitSeenMs = loop.elapsedMs();
@@ -200,7 +203,8 @@ export class ClusterServer {
     if (payload[0] === TRAFFIC.fromActive) this.link.receive(decodeFrame(payload));
     else if (payload[0] === TRAFFIC.status) {
       const status = JSON.parse(new ByteReader(payload.subarray(1)).text()) as ServerStatus;
-      const { role, table } = status;
+      const { role, table, unixMs } = status;
+      if (unixMs !== undefined) this.#majorityClock.note(server, unixMs, this.#ports.servers());
       this.#peers.set(server, { status, heardMs: this.#ports.loop.elapsedMs() });
       this.#learn(table);
       if (role === 'active' && table.holder === server) this.link.follow(activeIn(table));
@@ -277,7 +281,10 @@ export class ClusterServer {
     const summary = JSON.stringify({ ...status, table: { ...status.table, sequence: 0 } });
     if (when === 'ifChanged' && summary === this.#announced) return;
     this.#announced = summary;
-    const message = new ByteWriter().u8(TRAFFIC.status).text(JSON.stringify(status)).finish();
+    const unixMs = this.#ports.loop.unixMs();
+    this.#majorityClock.note(this.#name, unixMs, this.#ports.servers());
+    const text = JSON.stringify({ ...status, unixMs });
+    const message = new ByteWriter().u8(TRAFFIC.status).text(text).finish();
     for (const { name } of this.#ports.servers()) {
       if (name !== this.#name) this.#ports.transmit(name, [message]);
     }
@@ -371,7 +378,9 @@ export class ClusterServer {
     const onEnd = (reason: TenureEnd): void => {
       this.#send({ type: reason === 'expired' ? 'leaseExpired' : 'epochReplaced' });
     };
-    const tenure = new Tenure({ loop, table, claimed, claimSentMs, sharedNumbers, onEnd });
+    const majorityClock = this.#majorityClock;
+    const parts = { loop, table, claimed, claimSentMs, majorityClock, sharedNumbers, onEnd };
+    const tenure = new Tenure(parts);
     const afterCommit = (done: () => void): void => tenure.afterCommit(done);
     const relay = new Relay({ loop, target: drivers, afterCommit, transmit });
     this.#epoch = { tenure, relay, drivers };

@@ -21,6 +21,8 @@ export interface ServerStatus {
   readonly table: TableProgress;
   /** The server has the table's Raft leader, and has lost contact with the holder. */
   readonly hasLostHolder: boolean;
+  /** The server's system clock when it sent this status. A server of 0.10.0 sends none. */
+  readonly unixMs?: number;
   /** The version that the server has given up, and the reason why its drivers did not boot. */
   readonly unfit?: { readonly version: string; readonly failure: Failure } | undefined;
   /** The last epoch of this server that has ended while its process lived; see `probation.ts`. */

@@ -13,6 +13,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { assert } from '../../../../machines/assert.js';
 import { limit } from '../../../../machines/limits.js';
 import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
+import type { MajorityClock } from './majority-clock.js';
 import type { Cancel, TableClient } from './table/client.js';
 import {
   ACCEPTED,
@@ -64,6 +65,7 @@ export interface TenureParts {
   /** The result of the claim, and the time at which the claim was sent. */
   readonly claimed: ControlResult;
   readonly claimSentMs: number;
+  readonly majorityClock?: MajorityClock;
   sharedNumbers(length: number): Float64Array;
   onEnd(reason: TenureEnd): void;
 }
@@ -179,8 +181,9 @@ export class Tenure {
     if (unixMs === undefined) return;
     const { loop } = this.#parts;
     const nowMs = loop.elapsedMs();
-    const lowest = unixMs - nowMs;
-    const highest = unixMs - sentMs;
+    const majority = this.#parts.majorityClock?.offsetMs ?? -Infinity;
+    const lowest = Math.max(unixMs - nowMs, majority);
+    const highest = Math.max(unixMs - sentMs, majority);
     const own = loop.unixMs() - nowMs;
     let offset = this.cells[TENURE_CELLS.unixOffsetMs] as number;
     if (Math.abs(own - lowest) < CLOCK_TOLERANCE_MS) offset = own;

@@ -229,7 +229,11 @@ class BankRun {
         isolate(...given);
         suspect(...given);
       },
-      'set-clock': ({ main }) => {
+      'set-clock': (victim) => {
+        // The guarantee assumes that a majority of the clocks are right.
+        const { servers } = this.#cluster;
+        const minority = servers.slice(0, Math.floor((servers.length - 1) / 2));
+        const { main } = processes.get(this.#random.pick(minority)) ?? victim;
         main.clock.errorMs = this.#random.pick(CLOCK_ERRORS_MS);
       },
       'rolling-deploy': () => {
