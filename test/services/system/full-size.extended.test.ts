@@ -14,7 +14,10 @@ test('links: above the limit, calls are rejected and timers wait, but nothing is
     context: { ticks: 0 },
     initial: 'on',
     states: { on: { after: { 1000: { target: 'on', reenter: true, actions: tick } } } },
-    on: { send: { actions: sendTo(member('sink', 'S'), ({ event }: any) => event.event) } },
+    on: {
+      send: { actions: sendTo(member('sink', 'S'), ({ event }: any) => event.event) },
+      huge: { actions: sendTo(member('sink', 'S'), { type: 'big', data: Buffer.alloc(15 << 20) }) },
+    },
   });
   const sink = createMachine({ context: { ticks: 0 }, on: { big: { actions: tick } } });
   const system: any = testSystem(
@@ -32,7 +35,10 @@ test('links: above the limit, calls are rejected and timers wait, but nothing is
     type: 'send',
     event: { type: 'big', data: Buffer.alloc(mib << 20) },
   });
-  await t.rejects(refs[0].send(big(15)), { code: 'STEP_FAILED', message: /exceeds 15 MiB/ });
+  await t.rejects(refs[0].send({ type: 'huge' }), {
+    code: 'STEP_FAILED',
+    message: /exceeds 15 MiB/,
+  });
   await system.kill('sink');
   for (let count = 0; count < 19; count++) await refs[count % 2].send(big(14));
   for (const ref of refs) await t.rejects(ref.send(big(0)), { code: 'LIMIT', reason: 'full' });

@@ -36,8 +36,10 @@ import {
   decodeMessage,
   encodeMessage,
   type MessageOptions,
+  oversizedError,
   type Refusal,
   routeOf,
+  STORED_MESSAGE_BYTES_MAX,
   type SystemMessage,
 } from '../messaging/messages.js';
 import { withSender } from '../messaging/peers.js';
@@ -238,15 +240,16 @@ export class References {
     const isNumbered = this.#placements.get(driver)?.persists ?? true;
     if (idempotencyKey !== undefined && !isNumbered) throw keyWithoutPersist(name);
     assertEvent(event);
-    const key =
-      idempotencyKey === undefined ? undefined : callKeyOf(name, idempotencyKey, { method, event });
-    const headerBytes = isNumbered ? headerBytesOf(key) : undefined;
+    const headerBytes = isNumbered ? headerBytesOf(idempotencyKey) : undefined;
     const body = encodeMessage(
       KINDS[method],
       event,
       { isStrict, mayCreate, headerBytes },
       this.#cluster,
     );
+    if (body.length > STORED_MESSAGE_BYTES_MAX) throw oversizedError(event, 'of a call');
+    const key =
+      idempotencyKey === undefined ? undefined : callKeyOf(name, idempotencyKey, { method, event });
     const message = outgoing(this.#names, { from: APPLICATION, to: name }, body);
     const { to, kind } = message;
     const payload = message.payload as Uint8Array;

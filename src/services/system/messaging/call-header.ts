@@ -54,11 +54,11 @@ export interface CallHeader extends CallNumbers {
   readonly key: CallKey | undefined;
 }
 
-export function headerBytesOf(key: CallKey | undefined): number {
-  return key === undefined ? KEY_AT : TOKEN_AT + TOKEN_LENGTH;
+export function headerBytesOf(idempotencyKey: string | undefined): number {
+  return idempotencyKey === undefined ? KEY_AT : TOKEN_AT + TOKEN_LENGTH;
 }
 
-/** The message must have a header of `headerBytesOf(key)`. */
+/** The message must have a header of the size that `headerBytesOf` gives. */
 export function writeCallHeader(payload: Uint8Array, numbers: CallNumbers, key?: CallKey): void {
   const start = headerAt(payload) as number;
   doubles.setFloat64(0, numbers.caller, true);

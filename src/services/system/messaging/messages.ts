@@ -55,7 +55,10 @@ const NO_CREATION = 0x80;
 const HAS_HEADER = 0x20;
 const KIND_MASK = 0x1f;
 
-/** A message on a reliable link must fit into a record of the log, even as a dead letter. */
+/**
+ * A message on a reliable link must fit into a record of the log, even as a dead letter. A call has
+ * the same limit.
+ */
 export const STORED_MESSAGE_BYTES_MAX = 15 * 1024 * 1024;
 
 /** The event that a persistent actor receives after a restart. */
@@ -133,6 +136,12 @@ export function assertEvent(event: AnyEventObject): void {
   if (event.type === RESTORED) {
     throw usage(`only a restart causes the event '${RESTORED}'; send an event of your own`);
   }
+}
+
+/** The error for an event above `STORED_MESSAGE_BYTES_MAX`. `scope` says where that limit applies. */
+export function oversizedError({ type }: AnyEventObject, scope: string): Error {
+  const problem = `the event '${type}' exceeds ${STORED_MESSAGE_BYTES_MAX / 2 ** 20} MiB`;
+  return usage(`${problem}, the limit ${scope}; send the name of a file instead`);
 }
 
 /**

@@ -23,6 +23,7 @@ import type { SystemActor } from '../define.js';
 import { mayBeReliable, type SystemNames } from '../messaging/addresses.js';
 import {
   encodeMessage,
+  oversizedError,
   plainEvent,
   RESTORED,
   STORED_MESSAGE_BYTES_MAX,
@@ -519,10 +520,7 @@ export class MachineStepper {
     const options = mayCreate === false ? WITHOUT_CREATION : undefined;
     const payload = encodeMessage('event', event, options, host.cluster);
     if (payload.length > STORED_MESSAGE_BYTES_MAX && mayBeReliable(host.names, name, to)) {
-      const problem = `the event '${event.type}' exceeds ${STORED_MESSAGE_BYTES_MAX / 2 ** 20} MiB`;
-      throw usage(
-        `${problem}, the limit between persistent actors; send the name of a file instead`,
-      );
+      throw oversizedError(event, 'between persistent actors');
     }
     return payload;
   }
