@@ -73,6 +73,7 @@ const ENDS_OF_GUARANTEES = `
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/jobs/job-runner.ts WAITING_EVENTS_MAX
   src/services/durable/xstate/stored-delays.ts RETIRED_MAX
+  src/services/system/backpressure.ts CALLBACK_BYTES_MAX DRIVER_BYTES_MAX
   src/services/system/calls/unconfirmed-replies.ts CALLER_BYTES_MAX
   src/services/system/cluster/calls/relay.ts PARKED_REPLIES_MAX
 `;
@@ -141,7 +142,7 @@ const DIAGNOSTICS = `
 
 /**
  * `conclave sim` omits preallocation, Lua, tracking, slow subscribers and large lock owners. It
- * also omits a system's subscribers, and the limit that a binding sets for a turn.
+ * also omits a system's subscribers and keys, and the limit that a binding sets for a turn.
  */
 const NOT_SIMULATED = `
   actors/kv/kv-machine.ts LOGGED_CLAIM_BYTES_MAX
@@ -156,6 +157,7 @@ const NOT_SIMULATED = `
   src/services/redis/store/scripts/evaluate.ts COPIED_BYTES_MIN
   src/services/redis/store/scripts/libraries.ts LIBRARY_BYTES_MAX
   src/services/redis/store/work.ts STEPS_OF_FLUSH STEPS_OF_PART
+  src/services/system/calls/idempotency-keys.ts EXPIRIES_PER_WRITE
   src/services/system/driver.ts VOLATILE_TURN_INPUTS_MAX
   src/services/system/instance.ts BATCH_BYTES_MAX
 `;

@@ -18,7 +18,8 @@ import { describeFailure } from '../../runtime/host/failure.js';
 import { visitObjects } from '../../runtime/structured/visit-objects.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
-import { type CallDriver, Calls } from './calls/calls.js';
+import { BACKLOG_TIMER, Backpressure } from './backpressure.js';
+import { type CallDriver, Calls, CLEANUP_TIMER } from './calls/calls.js';
 import type { SystemActor } from './define.js';
 import { FatalWork } from './fatal-work.js';
 import {
@@ -29,16 +30,17 @@ import {
   type MachineHost,
   type RunningInvoke,
 } from './host.js';
-import type { InstanceDriver, MachineInstance, StepFailure } from './instance.js';
+import type { InstanceDriver, LateEvent, MachineInstance, StepFailure } from './instance.js';
 import type { StoredLetter } from './links/dead-letters.js';
 import type { LinkDriver, LinkHost } from './links/link-host.js';
-import { backlogError, Links } from './links/links.js';
+import { Links } from './links/links.js';
 import { outgoing, splitKeyAddress } from './messaging/addresses.js';
 import { type Delivery, deliveryOf, linkedDeliveryOf } from './messaging/delivery.js';
 import { DELAYED, EXPECTED, isCallProbe, isFrame } from './messaging/frames.js';
 import { encodeMessage, type Rejection } from './messaging/messages.js';
 import { nameOfPeer, type Peer } from './messaging/peers.js';
 import { Outbox } from './outbox.js';
+import { invokesPromise } from './promise-options.js';
 import type { Effect } from './stepping/stepper.js';
 import type { KeptMessage } from './storage/link-rows.js';
 import type { Invoke } from './storage/records.js';
@@ -55,10 +57,6 @@ const VOLATILE_TURN_INPUTS_MAX = 64;
 const TURN_MICROS_MAX = 20_000;
 /** A clock read is slow compared with a simple step, so a long turn reads it only this seldom. */
 const STEPS_PER_CLOCK_READ = 8;
-
-/** While the system is above the limit of its backlog, due timers wait for this one. */
-const BACKLOG_TIMER = 'backlog';
-const BACKLOG_POLL_MICROS = 100_000;
 
 /** The arguments of a driver's constructor. */
 export interface DriverParts<Host extends MachineHost = MachineHost> {
@@ -111,12 +109,18 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   /** The work of each `completed` input in the mailbox, oldest first. */
   readonly #posted = new Fifo<() => void>();
   /** The events that the last of those inputs will handle, if `postEvent` has posted it. */
-  #lateEvents: (() => void)[] | undefined;
+  #lateEvents: LateEvent[] | undefined;
   /** For each promise under a `concurrency` limit, the function that gives up its slot. */
   readonly #slots = new Map<Invoke, () => void>();
   #isTurnOver = (): boolean => false;
-  /** The timers that are due, but wait for the backlog to shrink. */
-  readonly #waitingTimers = new Set<string>();
+  protected readonly backpressure = new Backpressure({
+    isFull: () => this.links?.isFull === true,
+    setTimer: (name, micros) => this.ports.timers.set(name, micros),
+    fireTimer: (name) => this.fireTimer(name),
+    isTurnOver: () => this.#isTurnOver(),
+  });
+  /** The callbacks that have failed for too many waiting events. Their later ones are dropped. */
+  readonly #overflowed = new WeakSet<Invoke>();
   #isDraining = false;
   /** The actor has handled the messages that were in its mailbox when the drain began. */
   #ignoresServers = false;
@@ -231,16 +235,6 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     this.log.synced(this.ports.storage, upTo);
   }
 
-  /** Returns true if the timer must wait for the backlog. `fireTimer` then gets it again. */
-  protected postpones(timer: string): boolean {
-    if (this.#waitingTimers.size === 0) {
-      if (!this.links?.isFull) return false;
-      this.ports.timers.set(BACKLOG_TIMER, BACKLOG_POLL_MICROS);
-    }
-    this.#waitingTimers.add(timer);
-    return true;
-  }
-
   /** Describes an instance for `inspect`. */
   protected reportOf(instance: MachineInstance): InstanceReport {
     const { stage, record, lastSnapshot: snapshot } = instance;
@@ -286,17 +280,30 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
    * cannot outpace the machine. A drain cuts off callbacks. A promise that it lets finish does not
    * run again, so the machine must get that promise's events.
    */
-  postEvent(work: () => void, sources: Iterable<Invoke>): void {
+  postEvent(late: LateEvent): void {
+    const { sources } = late;
     if (this.#isDraining && ![...sources].some((it) => this.running.get(it)?.isPromise)) return;
     if (this.#lateEvents === undefined) {
-      const batch: (() => void)[] = [];
+      const batch: LateEvent[] = [];
       this.post('events', '', () => {
         if (this.#lateEvents === batch) this.#lateEvents = undefined;
-        for (const each of batch) each();
+        for (const each of batch) this.#handleOrHold(each);
       });
       this.#lateEvents = batch;
     }
-    this.#lateEvents.push(work);
+    this.#lateEvents.push(late);
+  }
+
+  postOutcome(invoke: Invoke, handle: () => void): void {
+    const end = (): void => {
+      this.running.delete(invoke);
+      this.releaseSlot(invoke);
+      handle();
+    };
+    this.post('invoke', invoke.id, () => {
+      if (this.backpressure.hasWorkOf(invoke)) this.backpressure.hold(invoke, end);
+      else end();
+    });
   }
 
   send(from: Address, { to, event, payload }: Extract<Effect, { type: 'send' }>): void {
@@ -324,10 +331,20 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     this.running.delete(invoke);
     running?.stop();
     this.releaseSlot(invoke);
+    if (!this.backpressure.hasWorkOf(invoke)) return;
+    // A promise that has not started never will. A callback's events are handled as if they were
+    // in the mailbox, so the machine drops and reports those that it no longer accepts.
+    const held = this.backpressure.take(invoke);
+    if (running !== undefined) for (const { run } of held) this.post('events', '', run);
   }
 
-  whenAllowed(invoke: Invoke, start: () => void): void {
+  whenAllowed(invoke: Invoke, startNow: () => void): void {
     const { slots } = this.host;
+    const start = (): void => {
+      const waits = this.backpressure.holdsInvokes && invokesPromise(this.spec.machine, invoke.src);
+      if (waits) this.backpressure.hold(invoke, () => this.hasCrashed || startNow());
+      else startNow();
+    };
     const name = slots?.limitOf(invoke);
     if (slots === undefined || name === undefined) {
       start();
@@ -351,13 +368,27 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   #onTimer(name: string): void {
     if (this.links?.onTimer(name) || this.host.isClosing()) return;
-    if (name !== BACKLOG_TIMER) {
-      this.fireTimer(name);
+    if (name === BACKLOG_TIMER) this.backpressure.release();
+    else if (name === CLEANUP_TIMER) this.#calls.cleanUp();
+    else this.fireTimer(name);
+  }
+
+  /** A promise's events never wait, because its result must not overtake them. */
+  #handleOrHold({ event, sources, handle, fail }: LateEvent): void {
+    const { backpressure, running } = this;
+    const invokes = [...sources];
+    const isOfPromise = invokes.some((it) => running.get(it)?.isPromise);
+    if (!isOfPromise && invokes.some((it) => this.#overflowed.has(it))) return;
+    const callback = invokes.find((it) => running.has(it));
+    if (isOfPromise || callback === undefined || !backpressure.holdsInvokes) {
+      handle();
       return;
     }
-    const timers = [...this.#waitingTimers];
-    this.#waitingTimers.clear();
-    for (const timer of timers) this.fireTimer(timer);
+    const error = backpressure.holdEvent(callback, event, handle);
+    if (error === undefined) return;
+    this.#overflowed.add(callback);
+    this.stopInvoke(callback);
+    fail(callback, error);
   }
 
   #receiveMessage(envelope: Envelope): void {
@@ -430,12 +461,13 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       spec,
       fatalWork: this.fatalWork,
       isRestart: this.context.incarnation > 1,
-      isReplicated: host.table !== undefined,
+      receipts: host.table?.receipts,
+      setTimer: (name, micros) => this.ports.timers.set(name, micros),
       setRow: (key, value) => this.#setRow(key, value),
       unixMs: () => host.unixMs(),
       send: (message) => this.ports.router.send(message),
       deliver: (delivery) => this.#pass(delivery),
-      backlogError: () => (this.links?.isFull ? backlogError() : undefined),
+      backlogError: () => this.links?.backlogError(),
     };
   }
 
@@ -476,6 +508,11 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       });
     }
     this.#isDraining = true;
+    const { length } = this.backpressure.take().filter(({ bytes }) => bytes > 0);
+    if (length > 0) {
+      const reason = 'because the backlog is still full while the actors stop';
+      this.host.reportDrop(`dropped ${length} waiting events of callbacks, ${reason}`);
+    }
     return this.links?.drain() || waits || !this.outbox.isEmpty;
   }
 }

@@ -6,6 +6,7 @@ import type { Address, Micros, StoragePort } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
+import type { ReplyReceipts } from './calls/unconfirmed-replies.js';
 import type { MemberTimers } from './families/member-timers.js';
 import type { StoredLetter } from './links/dead-letters.js';
 import type { LinkHost } from './links/link-host.js';
@@ -86,6 +87,7 @@ export interface ActorQueries {
 
 /** Takes the place of a persistent driver's log in a cluster; see `cluster/table/table.ts`. */
 export interface TablePort extends StoragePort {
+  readonly receipts: ReplyReceipts;
   /** Ends a write. */
   flush(): void;
   /** The listener gets the token of each committed write, between turns. */

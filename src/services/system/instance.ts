@@ -62,6 +62,16 @@ export interface StepFailure {
   readonly invokeWork?: Work;
 }
 
+/** An event that reaches a machine between its steps, from an invoke or through `self.send()`. */
+export interface LateEvent {
+  readonly event: AnyEventObject;
+  /** The invokes that may have sent it. */
+  readonly sources: Iterable<Invoke>;
+  handle(): void;
+  /** Passes the error of a source that the driver has stopped to the machine. */
+  fail(source: Invoke, error: Error): void;
+}
+
 /** The router's actor that runs an instance; see `driver.ts`. */
 export interface InstanceDriver {
   readonly spec: SystemFamily;
@@ -74,8 +84,10 @@ export interface InstanceDriver {
   readonly settled: Map<MachineInstance, Map<Invoke, StoredOutcome>>;
   /** Runs `work` in a turn, after the inputs that are in the mailbox now. */
   post(port: string, label: string, work: () => void): void;
-  /** Like `post`, for a late event, which one of the invokes `sources` may have sent. */
-  postEvent(work: () => void, sources: Iterable<Invoke>): void;
+  /** Handles the event in a turn. While the backlog is full, a callback's event waits. */
+  postEvent(late: LateEvent): void;
+  /** Ends an invoke, and calls `handle` in a turn after the invoke's events. */
+  postOutcome(invoke: Invoke, handle: () => void): void;
   /**
    * Called before a step's effects. If one is a reliable message, all of them wait for its write,
    * even if the step has changed no state.
@@ -83,7 +95,7 @@ export interface InstanceDriver {
   prepare(from: Address, effects: readonly Effect[]): void;
   send(from: Address, message: Extract<Effect, { type: 'send' }>): void;
   stopInvoke(invoke: Invoke): void;
-  /** Calls `start` when `concurrency` allows it, unless the invoke is stopped first. */
+  /** Calls `start` when `concurrency` and the backlog allow it, unless the invoke stops first. */
   whenAllowed(invoke: Invoke, start: () => void): void;
   releaseSlot(invoke: Invoke): void;
   /** Receives each step of an instance, before its effects. */
@@ -458,11 +470,7 @@ export class MachineInstance {
     };
     const settle = (outcome: Outcome): void => {
       this.#noteOutcome(stepper, invoke, outcome);
-      driver.post('invoke', invoke.id, () => {
-        driver.running.delete(invoke);
-        driver.releaseSlot(invoke);
-        this.#handleOutcome(stepper, invoke, outcome);
-      });
+      driver.postOutcome(invoke, () => this.#handleOutcome(stepper, invoke, outcome));
     };
     const start = (): void => {
       // The record keeps the invoke for the next start.
@@ -613,7 +621,12 @@ export class MachineInstance {
     handle: (event: AnyEventObject) => void,
   ): void {
     const event = this.#driver.spec.persist ? copyData(plainEvent(given)) : plainEvent(given);
-    this.#driver.postEvent(() => this.#stepper === stepper && handle(event), sources);
+    this.#driver.postEvent({
+      event,
+      sources,
+      handle: () => this.#stepper === stepper && handle(event),
+      fail: (source, error) => this.#handleOutcome(stepper, source, { error }),
+    });
   }
 
   #handleLate(event: AnyEventObject): void {

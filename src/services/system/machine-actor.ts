@@ -120,7 +120,7 @@ class MachineActor extends MachineDriver {
 
   protected fireTimer(name: string): void {
     // A step may have cancelled the timer while it waited.
-    if (!this.#deadlines.has(name) || this.postpones(name)) return;
+    if (!this.#deadlines.has(name) || this.backpressure.holdsTimer(name)) return;
     this.#deadlines.delete(name);
     this.#instance.fireTimer(name);
   }

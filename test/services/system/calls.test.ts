@@ -2,7 +2,10 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines have no types.
 import { test } from 'tap';
 import { assign, createMachine, sendTo } from 'xstate';
+import { Calls } from '../../../src/services/system/calls/calls.js';
+import { IdempotencyKeys } from '../../../src/services/system/calls/idempotency-keys.js';
 import { defineSystem, peer, sender, senderOf } from '../../../src/services/system/index.js';
+import type { RowKey } from '../../../src/services/system/storage/rows.js';
 import { testSystem } from '../../../src/tools/system-test/index.js';
 
 const add = assign({ seen: ({ context, event }: any) => [...context.seen, event.n] });
@@ -143,4 +146,52 @@ test('keys: a bad key, and an actor without persist, are refused', async (t) => 
   const refusal = { code: 'USAGE', message: /persist: true/ };
   await t.rejects(system.actors.plain.send({ type: 'add' }, key('a')), refusal);
   t.same((await system.actors.plain.getSnapshot()).context.seen, []);
+});
+
+test('calls: one above the size of a message is refused, and uses no key', async (t) => {
+  const { system, ref, seen } = setUp('one');
+  const add = (bytes: number) => ({ type: 'add', n: 1, data: Buffer.alloc(bytes) });
+  const refusal = { code: 'USAGE', message: /'add' exceeds 15 MiB/ };
+  for (const it of [ref, system.actors.plain, system.families.box.get('A')]) {
+    await t.rejects(it.send(add(15 << 20)), refusal);
+  }
+  await t.rejects(ref.ask(add(15 << 20), key('a')), refusal);
+  await ref.send(add((15 << 20) - 1024), key('a'));
+  t.same(await seen(), [1]);
+});
+
+test('keys: they are deleted without another call, even after a key from the future', async (t) => {
+  const rows = new Map<RowKey, Uint8Array>();
+  const spec = { persist: true, idempotencyKeyTtlMs: 5000 };
+  let nowMs = 0;
+  let alarmMs = Infinity;
+  const driver: any = {
+    spec,
+    unixMs: () => nowMs,
+    setRow: (name: RowKey, value?: Uint8Array) =>
+      value ? rows.set(name, value) : rows.delete(name),
+    setTimer: (_: string, micros: number) => (alarmMs = nowMs + micros / 1000),
+  };
+  const keys = new IdempotencyKeys(driver, [], spec.idempotencyKeyTtlMs);
+  for (let n = 0; n <= 10_000; n++) {
+    nowMs = n === 0 ? 7_200_000 : 0;
+    keys.add(keys.draft({ token: `${n}`, digest: 0 }));
+  }
+  nowMs = 5001;
+  keys.expireSome();
+  t.ok(rows.size < 10_000, 'in the same incarnation');
+  const calls = new Calls(driver, [...rows]);
+  const advanceTo = (ms: number) => {
+    while (alarmMs <= ms) {
+      nowMs = alarmMs;
+      alarmMs = Infinity;
+      calls.cleanUp();
+    }
+  };
+  advanceTo(6000);
+  t.equal(rows.size, 1);
+  advanceTo(7_205_000);
+  t.equal(rows.size, 1);
+  advanceTo(7_207_000);
+  t.same([rows.size, alarmMs], [0, Infinity]);
 });

@@ -55,7 +55,7 @@ export function place(
   options: Omit<SystemOptions, 'module'>,
   readerHostOf?: (placed: Address) => ReaderHost,
 ): Map<Address, Placement> {
-  const { supervision, onSnapshot, onEmit, shareThreads = false, dataDir } = options;
+  const { supervision, onSnapshot, onEmit, shareThreads = false, dataDir, maxMemory = 0 } = options;
   const half = Math.floor(availableParallelism() / 2);
   const { threads = Math.max(1, Math.min(half, DEFAULT_THREADS_MAX)) } = options;
   if (!Number.isInteger(threads) || threads < 1) {
@@ -63,6 +63,8 @@ export function place(
   }
   const loads = sharedCounters(countPlacements(system));
   const linkCells = sharedCounters(SYSTEM_CELLS.length);
+  // A cell has 32 bits, and a larger share would not lower the backlog's limit anyway.
+  linkCells[SYSTEM_CELLS.backlogShare] = Math.min(Math.ceil(maxMemory / 2), 2 ** 31 - 1);
   const slots = new PromiseSlots(system.concurrency);
   const placements = new Map<Address, Placement>();
   const reported = new Map<AnyStateMachine, Int32Array>();

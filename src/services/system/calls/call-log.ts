@@ -5,11 +5,20 @@
  */
 import { decodeCopying, encode } from '../../../../actors/codec/positional.js';
 import type { Address, Outgoing } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
+import { limit } from '../../../../machines/limits.js';
 import { type CallerKey, type CallNumbers, callerKeyOf } from '../messaging/call-header.js';
 import { STORED_MESSAGE_BYTES_MAX } from '../messaging/messages.js';
 import { ROW, rowKey, rowsOf } from '../storage/link-rows.js';
 import type { Row, RowKey } from '../storage/rows.js';
-import { REPLY_OVERHEAD_BYTES, UnconfirmedReplies } from './unconfirmed-replies.js';
+import {
+  REPLY_OVERHEAD_BYTES,
+  type ReplyReceipts,
+  UnconfirmedReplies,
+} from './unconfirmed-replies.js';
+
+/** An idle driver writes only to delete more than this much of replies. */
+const IDLE_REPLY_BYTES_MAX = limit('system.idleReplyBytes', 64 * 1024, [1, 256]);
 
 interface CallerState {
   readonly id: number;
@@ -35,7 +44,11 @@ interface LoggedRow {
   readonly key: RowKey;
   /** The row is needed until this many replies have left the driver. */
   readonly end: number;
-  /** How many reasons there are to keep the row: `end`, and each caller that may lack a reply. */
+  /** The size of the row's replies. */
+  readonly bytes: number;
+  /** Empty once they have left. */
+  replies: readonly Outgoing[];
+  /** In a cluster, the number of servers that may lack one of the replies that have left. */
   holds: number;
 }
 
@@ -50,15 +63,17 @@ export class CallLog {
   /** How many replies have waited so far, and how many of those have left. */
   #waitedCount = 0;
   #sentCount = 0;
-  /** In a cluster, a reply has left this server once a later write is committed. */
-  #forwardedCount = 0;
   /** The rows whose replies may not have left, oldest first. */
   readonly #rows: LoggedRow[] = [];
+  /** The rows that the next write deletes or replaces. */
+  readonly #needless: LoggedRow[] = [];
+  /** The size of the replies in all rows. */
+  #replyBytes = 0;
   #version = 0;
   #hasChanged = false;
 
-  constructor(rows: readonly Row[], { isReplicated }: { readonly isReplicated: boolean }) {
-    this.#unconfirmed = isReplicated ? new UnconfirmedReplies(this.#callers) : undefined;
+  constructor(rows: readonly Row[], receipts: ReplyReceipts | undefined) {
+    this.#unconfirmed = receipts && new UnconfirmedReplies(receipts);
     const stored = rowsOf(ROW.calls, rows).map(({ number, value }) => {
       return { key: rowKey(ROW.calls, '', number), row: decodeCopying(value) as StoredRow };
     });
@@ -74,8 +89,22 @@ export class CallLog {
         return { to, kind: 'custom', payload, ...reply };
       });
       for (const reply of replies) this.loadedReplies.push(reply);
-      this.#addRow(key, Number(isReplicated), replies);
+      this.#addRow(key, replies);
     }
+  }
+
+  /** Whether the stored replies take enough of a cluster's memory to be worth a write. */
+  get needsCleanup(): boolean {
+    return this.#unconfirmed !== undefined && this.#replyBytes > IDLE_REPLY_BYTES_MAX();
+  }
+
+  /** Returns true if a write would bring the deletion of replies closer. `store` then adds one. */
+  prepareCleanup(): boolean {
+    if (!this.needsCleanup) return false;
+    this.#collectConfirmed();
+    const helps = [...this.#rows, ...this.#needless].some(({ bytes }) => bytes > 0);
+    this.#hasChanged ||= helps;
+    return helps;
   }
 
   /**
@@ -84,6 +113,7 @@ export class CallLog {
    */
   take(from: Address, numbers: CallNumbers): 'new' | 'repeated' | 'early' {
     const { caller: id, number, floor } = numbers;
+    assert(floor <= number, 'a call is not older than the oldest pending call');
     const key = callerKeyOf(from, numbers);
     let caller = this.#callers.get(key);
     if (caller?.id !== id) {
@@ -117,6 +147,7 @@ export class CallLog {
   }
 
   replySent(): void {
+    assert(this.#sentCount < this.#waitedCount, 'only a reply that has waited is reported as sent');
     // A reply that has waited only for an earlier write needs no row.
     if (++this.#sentCount === this.#waitedCount) this.#unstored.length = 0;
   }
@@ -127,13 +158,17 @@ export class CallLog {
    */
   store(setRow: (key: RowKey, value: Uint8Array | undefined) => void): (() => void) | undefined {
     if (!this.#hasChanged) return undefined;
-    const sentCount = this.#sentCount;
-    const needless = this.#takeNeedlessRows();
+    const unsent = this.#rows.findIndex(({ end }) => end > this.#sentCount);
+    const sentRows = this.#rows.splice(0, unsent < 0 ? this.#rows.length : unsent);
+    if (this.#unconfirmed === undefined) this.#release(sentRows);
+    this.#collectConfirmed();
+    const needless = this.#needless.splice(0);
+    for (const { bytes } of needless) this.#replyBytes -= bytes;
     const version = ++this.#version;
     const key = needless.pop()?.key ?? rowKey(ROW.calls, '', version);
     for (const row of needless) setRow(row.key, undefined);
     const replies = storedReplies(this.#unstored);
-    this.#addRow(key, this.#waitedCount, this.#unstored);
+    this.#addRow(key, this.#unstored);
     this.#unstored = [];
     // On a single server, the next write removes these replies.
     this.#hasChanged = !this.#unconfirmed && (replies.length > 0 || this.#rows.length > 1);
@@ -141,23 +176,29 @@ export class CallLog {
       return [name, id, floor, taken];
     });
     setRow(key, encode([version, callers, replies] satisfies StoredRow));
-    return () => {
-      this.#forwardedCount = sentCount;
-    };
+    // The replies that were sent before a write have reached the relay once it is committed.
+    return () => this.#release(sentRows);
   }
 
-  #addRow(key: RowKey, end: number, replies: readonly Outgoing[]): void {
-    const row = { key, end, holds: 1 };
-    row.holds += this.#unconfirmed?.add(row, replies) ?? 0;
-    this.#rows.push(row);
+  #addRow(key: RowKey, replies: readonly Outgoing[]): void {
+    const bytes = replies.reduce((sum, { payload }) => sum + payload.length, 0);
+    this.#rows.push({ key, end: this.#waitedCount, bytes, replies, holds: 0 });
+    this.#replyBytes += bytes;
   }
 
-  #takeNeedlessRows(): LoggedRow[] {
-    const leftCount = this.#unconfirmed ? this.#forwardedCount : this.#sentCount;
-    const needed = this.#rows.findIndex(({ end }) => end > leftCount);
-    const released = this.#rows.splice(0, needed < 0 ? this.#rows.length : needed);
-    for (const row of this.#unconfirmed?.takeConfirmed() ?? []) released.push(row);
-    return released.filter((row) => --row.holds === 0);
+  /** Called for rows whose replies have left. */
+  #release(rows: readonly LoggedRow[]): void {
+    for (const row of rows) {
+      row.holds = this.#unconfirmed?.add(row, row.replies) ?? 0;
+      row.replies = [];
+      if (row.holds === 0) this.#needless.push(row);
+    }
+  }
+
+  #collectConfirmed(): void {
+    for (const row of this.#unconfirmed?.takeConfirmed() ?? []) {
+      if (--row.holds === 0) this.#needless.push(row);
+    }
   }
 }
 

@@ -7,7 +7,8 @@
  *   of such an `ask` is a _key address_, so that its reply passes through here, and is stored.
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
-import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
+import type { Address, Envelope, Micros, Outgoing } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
 import { type FatalWork, fatalError, type Work } from '../fatal-work.js';
@@ -33,6 +34,7 @@ import type { Outbox } from '../outbox.js';
 import type { Row, RowKey } from '../storage/rows.js';
 import { CallLog } from './call-log.js';
 import { IdempotencyKeys, KEYS_BYTES_MAX, type UsedKey } from './idempotency-keys.js';
+import type { ReplyReceipts } from './unconfirmed-replies.js';
 
 const ANSWERS = {
   handled: encodeMessage('handled', { type: 'handled' }),
@@ -42,6 +44,14 @@ const RESEND = encodeControl({ kind: 'resend', position: 0, received: 0 });
 /** Stands for a reply that is too large to be stored. */
 const LOST_REPLY = Uint8Array.of(0);
 
+/** Deletes expired keys and delivered replies. A full cluster has no calls that could do that. */
+export const CLEANUP_TIMER = 'calls';
+/**
+ * A cleanup waits for `batch` more, so that one write deletes the keys of that time. If it leaves
+ * expired keys, the next one follows after `again`. No timer is longer than `longest`.
+ */
+const CLEANUP_MS = { batch: 1_000, again: 10, longest: 24 * 3_600_000 };
+
 export interface CallDriver {
   readonly names: SystemNames;
   readonly outbox: Outbox;
@@ -50,8 +60,9 @@ export interface CallDriver {
   readonly fatalWork: FatalWork | undefined;
   /** Whether this incarnation follows another one in the same process. */
   readonly isRestart: boolean;
-  /** The driver's rows are on Raft, and its callers may be on any server of that cluster. */
-  readonly isReplicated: boolean;
+  /** Set if the driver's rows are on Raft. Its callers may then be on any of its servers. */
+  readonly receipts: ReplyReceipts | undefined;
+  setTimer(name: string, micros: Micros): void;
   setRow(key: RowKey, value: Uint8Array | undefined): void;
   unixMs(): number;
   /** Sends at once, without waiting for the disk. */
@@ -85,20 +96,24 @@ export class Calls {
   #sweepAtSize = 1024;
   /** The key of the running step, which may reply at once. */
   #draft: UsedKey | undefined;
+  /** The delay with which `CLEANUP_TIMER` was set, or Infinity if it is not set. */
+  #cleanupMs = Infinity;
 
   /** `rows` are those of the driver's log. */
   constructor(driver: CallDriver, rows: readonly Row[]) {
     const { spec, fatalWork } = driver;
     this.#driver = driver;
-    this.#log = spec.persist && fatalWork ? new CallLog(rows, driver) : undefined;
+    this.#log = spec.persist && fatalWork ? new CallLog(rows, driver.receipts) : undefined;
     this.#keys = new IdempotencyKeys(driver, rows, spec.idempotencyKeyTtlMs);
     for (const reply of this.#log?.loadedReplies ?? []) {
-      if (driver.isRestart || driver.isReplicated || reply.to.includes('@')) driver.send(reply);
+      if (driver.isRestart || driver.receipts || reply.to.includes('@')) driver.send(reply);
     }
+    this.#scheduleCleanup();
   }
 
   receive(envelope: Envelope, delivery: Delivery): void {
     const { from, payload } = envelope;
+    assert(delivery.caller !== undefined, 'a call has an address for its reply');
     const header = readCallHeader(payload);
     const wasInOrder = this.#log?.isInOrder(from);
     const arrival = header && this.#log?.take(from, header);
@@ -139,8 +154,8 @@ export class Calls {
 
   /** Sends a reply or a refusal once its step is stored. The step's write includes it. */
   reply(message: Outgoing): void {
-    const { outbox, send, isReplicated } = this.#driver;
-    if (isReplicated) outbox.holdBack();
+    const { outbox, send, receipts } = this.#driver;
+    if (receipts) outbox.holdBack();
     if (outbox.isEmpty) {
       send(message);
       return;
@@ -154,11 +169,31 @@ export class Calls {
 
   /** Call this last before a write. */
   seal(): void {
-    const { outbox, setRow, isReplicated } = this.#driver;
+    const { outbox, setRow, receipts } = this.#driver;
     if (outbox.unwritten === undefined) return;
-    this.#keys.expireSome();
     const onStored = this.#log?.store(setRow);
-    if (onStored && isReplicated) outbox.whenStored(onStored);
+    if (onStored && receipts) outbox.whenStored(onStored);
+    this.#scheduleCleanup();
+  }
+
+  /** Call this for `CLEANUP_TIMER`. */
+  cleanUp(): void {
+    this.#cleanupMs = Infinity;
+    this.#keys.expireSome();
+    if (this.#log?.prepareCleanup()) this.#driver.outbox.holdBack();
+    this.#scheduleCleanup();
+  }
+
+  #scheduleCleanup(): void {
+    const { batch, again, longest } = CLEANUP_MS;
+    const hasReplies = this.#log?.needsCleanup === true;
+    // A new key never needs an earlier timer than the older keys do.
+    if (this.#cleanupMs <= (hasReplies ? batch : longest)) return;
+    const expiryMs = this.#keys.msToExpiry();
+    if (expiryMs === Infinity && !hasReplies) return;
+    this.#cleanupMs =
+      expiryMs < 0 ? again : Math.min(expiryMs + batch, hasReplies ? batch : longest);
+    this.#driver.setTimer(CLEANUP_TIMER, Math.ceil(1000 * this.#cleanupMs));
   }
 
   #run(call: Call): Rejection | undefined {
@@ -182,6 +217,7 @@ export class Calls {
       this.#refuse(call, new ConclaveError('LIMIT', `${problem}; ${remedy}`), 'full');
       return;
     }
+    assert(this.#draft === undefined, 'the steps of two calls do not overlap');
     const key = this.#keys.draft(given);
     const caller = keyAddress(delivery.to, tagOf(key), names.server);
     if (delivery.kind === 'event') this.#wait(call, numbers, key);

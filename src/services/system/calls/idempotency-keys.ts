@@ -4,6 +4,8 @@
  *
  *     the Unix time of the first call | the digest of its event | the reply of an `ask`, if any
  */
+import { BinaryHeap } from '../../../../actors/binary-heap.js';
+import { assert } from '../../../../machines/assert.js';
 import type { CallKey } from '../messaging/call-header.js';
 import {
   encodeNumbers,
@@ -18,15 +20,13 @@ import type { Row, RowKey } from '../storage/rows.js';
 const TTL_MS_DEFAULT = 3_600_000;
 /** With this much in keys and replies, an actor or a partition refuses calls with new keys. */
 export const KEYS_BYTES_MAX = 256 * 1024 * 1024;
-/** A write deletes at most this many expired keys, plus two for each key that it adds. */
-const EXPIRIES_PER_WRITE = 64;
+/** One cleanup deletes at most this many keys, so that its turn and its write stay short. */
+const EXPIRIES_PER_WRITE = 4096;
 const REPLY_AT = 16;
 
 export interface UsedKey extends CallKey {
   readonly createdMs: number;
   value: Uint8Array;
-  /** The next younger key. */
-  next: UsedKey | undefined;
 }
 
 interface KeyStore {
@@ -38,20 +38,26 @@ export class IdempotencyKeys {
   readonly #store: KeyStore;
   readonly #ttlMs: number;
   readonly #keys = new Map<string, UsedKey>();
-  #oldest: UsedKey | undefined;
-  #newest: UsedKey | undefined;
+  /** After a wrong clock, the order of the keys' times differs from the order of their calls. */
+  readonly #byAge = new BinaryHeap<UsedKey>((a, b) => a.createdMs < b.createdMs);
   #bytes = 0;
-  /** The number of keys that this turn has added. */
-  #added = 0;
 
   constructor(store: KeyStore, rows: readonly Row[], ttlMs = TTL_MS_DEFAULT) {
     this.#store = store;
     this.#ttlMs = ttlMs;
-    const keys = rowsOf(ROW.key, rows).map(({ name: token, value }): UsedKey => {
-      const createdMs = numberAt(value);
-      return { token, digest: numberAt(value, 1), createdMs, value, next: undefined };
-    });
-    for (const key of keys.sort((a, b) => a.createdMs - b.createdMs)) this.#append(key);
+    for (const { name: token, value } of rowsOf(ROW.key, rows)) {
+      this.#insert({ token, digest: numberAt(value, 1), createdMs: numberAt(value), value });
+    }
+  }
+
+  /**
+   * The time until the next key expires, or Infinity. A key from the future counts as a new one, so
+   * that no key which is added later expires before this time.
+   */
+  msToExpiry(): number {
+    const oldest = this.#byAge.peek();
+    if (oldest === undefined) return Infinity;
+    return this.#ttlMs - Math.max(0, this.#store.unixMs() - oldest.createdMs);
   }
 
   /** Deletes expired keys until there is space. No key is forgotten early. */
@@ -68,13 +74,14 @@ export class IdempotencyKeys {
   /** Returns a key for a call that is about to run. It counts as used only after `add`. */
   draft({ token, digest }: CallKey): UsedKey {
     const createdMs = Math.floor(this.#store.unixMs());
-    return { token, digest, createdMs, value: encodeNumbers(createdMs, digest), next: undefined };
+    return { token, digest, createdMs, value: encodeNumbers(createdMs, digest) };
   }
 
   add(key: UsedKey): void {
-    this.#forget(this.#keys.get(key.token));
-    this.#append(key);
-    this.#added++;
+    const earlier = this.#keys.get(key.token);
+    assert(earlier !== key, 'a draft of a key is added once');
+    this.#forget(earlier);
+    this.#insert(key);
     this.#store.setRow(rowKey(ROW.key, key.token), key.value);
   }
 
@@ -83,6 +90,7 @@ export class IdempotencyKeys {
   }
 
   setReply(key: UsedKey, reply: Uint8Array): void {
+    assert(key.value.length === REPLY_AT, 'a key gets only one reply');
     const value = new Uint8Array(REPLY_AT + reply.length);
     value.set(key.value);
     value.set(reply, REPLY_AT);
@@ -92,10 +100,8 @@ export class IdempotencyKeys {
     this.#store.setRow(rowKey(ROW.key, key.token), value);
   }
 
-  /** Call this in each turn that writes anyway. */
   expireSome(): void {
-    let left = EXPIRIES_PER_WRITE + 2 * this.#added;
-    this.#added = 0;
+    let left = EXPIRIES_PER_WRITE;
     while (left > 0 && this.#expireOldest()) left--;
   }
 
@@ -104,10 +110,9 @@ export class IdempotencyKeys {
   }
 
   #expireOldest(): boolean {
-    const key = this.#oldest;
+    const key = this.#byAge.peek();
     if (key === undefined || !this.#isExpired(key)) return false;
-    this.#oldest = key.next;
-    if (key === this.#newest) this.#newest = undefined;
+    this.#byAge.pop();
     // A later call may have used the key again.
     if (this.#keys.get(key.token) !== key) return true;
     this.#forget(key);
@@ -115,12 +120,10 @@ export class IdempotencyKeys {
     return true;
   }
 
-  #append(key: UsedKey): void {
+  #insert(key: UsedKey): void {
     this.#keys.set(key.token, key);
     this.#bytes += key.value.length + ROW_OVERHEAD_BYTES;
-    if (this.#newest !== undefined) this.#newest.next = key;
-    this.#newest = key;
-    this.#oldest ??= key;
+    this.#byAge.push(key);
   }
 
   #forget(key: UsedKey | undefined): void {

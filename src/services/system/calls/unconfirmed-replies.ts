@@ -1,52 +1,57 @@
 /**
  * In a cluster, a reply may still be on its way to another server when the active one fails. Its
- * row therefore stays until a later call of that server shows that the answered call has ended.
+ * row therefore stays until that server has acknowledged the reply to the relay. The numbers of
+ * calls cannot show that, because the driver that replies may not be the one that was called.
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Outgoing } from '../../../../actors/ports.js';
-import { type CallerKey, slotOfCorrelation } from '../messaging/call-header.js';
+import { slotOfCorrelation } from '../messaging/call-header.js';
 import { decodeMessage, type Refusal } from '../messaging/messages.js';
 
-/** One long call keeps a caller's floor low, so only this much of its latest replies is kept. */
-const CALLER_BYTES_MAX = 2 * 1024 * 1024;
+/** A server may never return, so a driver keeps only this much of its latest replies. */
+const CALLER_BYTES_MAX = 16 * 1024 * 1024;
 /** A reply takes about this much in the row, in addition to its payload. */
 export const REPLY_OVERHEAD_BYTES = 160;
 
-export interface CallerProgress {
-  readonly id: number;
-  readonly floor: number;
-  readonly taken: readonly number[];
+/** The relay's progress. Both times are those of `EventLoop.elapsedMs`. */
+export interface ReplyReceipts {
+  elapsedMs(): number;
+  /** The server of this slot has all replies that had reached the relay before this time. */
+  confirmedMs(slot: number): number;
 }
 
-/** One caller's replies in one row. Their calls have at most the number `last`. */
+/** One server's replies in one row. They had reached the relay at `relayedMs`. */
 interface Hold<Row> {
   readonly row: Row;
-  readonly caller: number;
-  readonly last: number;
+  readonly relayedMs: number;
   readonly bytes: number;
 }
 
 export class UnconfirmedReplies<Row> {
-  readonly #callers: ReadonlyMap<CallerKey, CallerProgress>;
+  readonly #receipts: ReplyReceipts;
   /** By the caller's slot, oldest first. */
   readonly #queues = new Map<number, { readonly holds: Set<Hold<Row>>; bytes: number }>();
 
-  constructor(callers: ReadonlyMap<CallerKey, CallerProgress>) {
-    this.#callers = callers;
+  constructor(receipts: ReplyReceipts) {
+    this.#receipts = receipts;
   }
 
-  /** Returns how many callers need the row. `takeConfirmed` returns it once for each of them. */
+  /**
+   * Call this once the row's replies have reached the relay. Returns how many servers need the row.
+   * `takeConfirmed` returns it once for each of them.
+   */
   add(row: Row, replies: readonly Outgoing[]): number {
+    const relayedMs = this.#receipts.elapsedMs();
     const bytesBySlot = new Map<number, number>();
     for (const reply of replies) {
       const slot = slotOfCorrelation(correlationOf(reply));
       const bytes = reply.payload.length + REPLY_OVERHEAD_BYTES;
-      if (this.#callers.has(slot)) bytesBySlot.set(slot, bytes + (bytesBySlot.get(slot) ?? 0));
+      // The slot 0 belongs to the single server from which the cluster has taken its data.
+      if (slot > 0) bytesBySlot.set(slot, bytes + (bytesBySlot.get(slot) ?? 0));
     }
     for (const [slot, bytes] of bytesBySlot) {
-      const { id, taken } = this.#callers.get(slot) as CallerProgress;
       const queue = getOrAdd(this.#queues, slot, () => ({ holds: new Set<Hold<Row>>(), bytes: 0 }));
-      queue.holds.add({ row, caller: id, last: taken.at(-1) ?? 0, bytes });
+      queue.holds.add({ row, relayedMs, bytes });
       queue.bytes += bytes;
     }
     return bytesBySlot.size;
@@ -54,9 +59,10 @@ export class UnconfirmedReplies<Row> {
 
   *takeConfirmed(): Generator<Row> {
     for (const [slot, queue] of this.#queues) {
-      const { id, floor } = this.#callers.get(slot) as CallerProgress;
+      const confirmedMs = this.#receipts.confirmedMs(slot);
       for (const hold of queue.holds) {
-        if (hold.caller === id && hold.last >= floor && queue.bytes <= CALLER_BYTES_MAX) break;
+        const isNeeded = queue.bytes <= CALLER_BYTES_MAX || queue.holds.size === 1;
+        if (hold.relayedMs >= confirmedMs && isNeeded) break;
         queue.holds.delete(hold);
         queue.bytes -= hold.bytes;
         yield hold.row;

@@ -74,7 +74,7 @@ export class ClusterSystem {
 
   constructor(store: Store<ShardedTopology>, parts: ModuleParts, dataDir: string) {
     this.#store = store;
-    this.#parts = parts;
+    this.#parts = { ...parts, options: { ...parts.options, maxMemory: store.replicas.maxMemory } };
     this.#name = store.replicas.layout.server as string;
     this.#backups = new Backups(dataDir, (path, limits) => {
       const read = async () => {

@@ -80,6 +80,10 @@ function tablePort(link: DriverLink): TablePort {
       lastToken = token;
     },
     forget: () => {},
+    receipts: {
+      elapsedMs: () => link.loop.elapsedMs(),
+      confirmedMs: (slot) => link.cells[TENURE_CELLS.confirmedMs + slot] ?? Infinity,
+    },
     flush: () => {
       if (writer.sizeBytes === 0) return;
       const rows = writer.finish();

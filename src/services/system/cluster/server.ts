@@ -382,7 +382,7 @@ export class ClusterServer {
     const parts = { loop, table, claimed, claimSentMs, majorityClock, sharedNumbers, onEnd };
     const tenure = new Tenure(parts);
     const afterCommit = (done: () => void): void => tenure.afterCommit(done);
-    const relay = new Relay({ loop, target: drivers, afterCommit, transmit });
+    const relay = new Relay({ loop, target: drivers, afterCommit, transmit, cells: tenure.cells });
     this.#epoch = { tenure, relay, drivers };
   }
 

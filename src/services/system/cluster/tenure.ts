@@ -20,6 +20,7 @@ import {
   type ControlResult,
   encodeCommit,
   type Note,
+  SLOTS,
   type TableProgress,
   type TableRows,
   type TableState,
@@ -48,7 +49,9 @@ export const TENURE_CELLS = {
   isOnProbation: 3,
   /** The cluster's Unix time minus `EventLoop.elapsedMs`. */
   unixOffsetMs: 4,
-  length: 5,
+  /** From here on, one cell for each slot; see `ReplyReceipts.confirmedMs`. */
+  confirmedMs: 5,
+  length: 5 + SLOTS,
 } as const;
 
 /** The cluster's time, on any thread. It does not jump when the system clock is set. */

@@ -78,6 +78,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   readonly #counts = new StateCounts();
   readonly #timers = (this.host.memberTimers ??
     new MemberTimers()) as MemberTimers<MachineInstance>;
+  /** A second index of the `EXPIRY` timers, which fire even while the backlog is full. */
+  readonly #expiries = new MemberTimers<MachineInstance>();
   readonly #pacer = new Pacer(this);
   /** The members in the stage `stored`, in the order of their start. */
   readonly #stored = new Set<MachineInstance>();
@@ -166,6 +168,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const micros = member.stage.stepper ? this.#microsToExpiry(member.finishedMs) : Infinity;
     if (micros < DELAY_MICROS_MAX && this.deadlineOf(member, EXPIRY) === undefined) {
       this.setTimer(member, EXPIRY, micros);
+      if (this.links) this.#expiries.set(member, EXPIRY, this.deadlineOf(member, EXPIRY) as Micros);
     }
   }
 
@@ -244,14 +247,19 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       this.#startStoredSoon();
       return;
     }
-    if (this.postpones(name)) {
+    if (this.backpressure.holdsTimer(name)) {
       this.#endBackoffs();
+      this.#pacer.run('timers', this.now, () => {
+        const timer = this.#expiries.takeDue(this.now);
+        if (timer !== undefined) this.#remove(timer.member.name);
+        return timer !== undefined;
+      });
       return;
     }
     this.#alarm = undefined;
     this.#timersUpTo = this.now;
     this.#pacer.run('timers', this.now, () => {
-      const timer = this.#timers.takeDue(this.now);
+      const timer = this.links?.isFull ? undefined : this.#timers.takeDue(this.now);
       if (timer !== undefined) this.#fire(timer.member, timer.name);
       return timer !== undefined;
     });
@@ -362,6 +370,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (member.stage.name === 'stored') this.#start(member);
     // On a thread, a timer can be late. The simulator tries both orders instead.
     if (this.host.now === undefined || (this.#timers.next() ?? Infinity) > this.now) return;
+    const isExpired = (this.#expiries.deadlineOf(member, EXPIRY) ?? Infinity) <= this.now;
+    if (isExpired && !this.host.isClosing()) this.#remove(member.name);
     while (member.stage.name === 'running') {
       if (!this.host.isClosing() && !this.links?.isFull) this.#timersUpTo = this.now;
       const timer = this.#timers.takeDueOf(member, this.#timersUpTo);
@@ -457,6 +467,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     member.stop();
     this.#timers.cancel(member, RESTART);
     this.#timers.cancel(member, EXPIRY);
+    this.#expiries.cancel(member, EXPIRY);
     this.#members.delete(name);
     this.#order?.delete(member);
     this.#counts.update(member);

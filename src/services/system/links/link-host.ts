@@ -15,7 +15,9 @@ export const SYSTEM_CELLS = {
   backlog: 0,
   /** The time at which a poison guard has taken the mutex, or 0. */
   mutex: 1,
-  length: 2,
+  /** Half of a cluster's `maxMemory` in bytes, which limits the backlog. 0 on a single server. */
+  backlogShare: 2,
+  length: 3,
 } as const;
 
 /** The positions in `LinkMemory.own`. */

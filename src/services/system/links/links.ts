@@ -11,7 +11,7 @@
  * packet until it is acknowledged, and the receiver's stored position reveals the duplicates.
  *
  * A driver always takes packets, because backpressure between actors can deadlock. One limit for
- * the whole system stops new work at its sources instead: calls and timers.
+ * the whole system stops new work at its sources instead; see `backpressure.ts`.
  */
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import { assert } from '../../../../machines/assert.js';
@@ -32,6 +32,8 @@ import { LINK_TIMER, Senders, unknownReceiver } from './senders.js';
 const BACKLOG_BYTES_MAX = limit('links.backlogBytes', 256 * 1024 * 1024, [1, 16 * 1024]);
 /** A driver counts its part in this unit, so that it seldom writes to memory that all share. */
 const BACKLOG_UNIT_BYTES = 4096;
+export const BACKLOG_REMEDY =
+  'see health(), repair the receivers, and retry or discard the dead letters';
 
 export class Links {
   readonly held: HeldMessages;
@@ -41,6 +43,8 @@ export class Links {
   readonly #guard: PoisonGuard;
   readonly #senders: Senders;
   readonly #receivers: Receivers;
+  /** The size of this turn's messages, which the shared count does not include yet. */
+  #unsealedBytes = 0;
 
   /** `rows` are those of the driver's log. */
   constructor(driver: LinkDriver, rows: readonly Row[]) {
@@ -64,7 +68,22 @@ export class Links {
 
   get isFull(): boolean {
     const units = this.#driver.host.memory.system[SYSTEM_CELLS.backlog] as number;
-    return units * BACKLOG_UNIT_BYTES > BACKLOG_BYTES_MAX();
+    const unsealedUnits = Math.floor(this.#unsealedBytes / BACKLOG_UNIT_BYTES);
+    return (units + unsealedUnits) * BACKLOG_UNIT_BYTES > this.#backlogBytesMax;
+  }
+
+  get #backlogBytesMax(): number {
+    const share = this.#driver.host.memory.system[SYSTEM_CELLS.backlogShare] || Infinity;
+    return Math.min(BACKLOG_BYTES_MAX(), share);
+  }
+
+  /** Returns the refusal of a call, if the backlog is full. */
+  backlogError(): ConclaveError | undefined {
+    if (!this.isFull) return undefined;
+    const mebibytes = Number((this.#backlogBytesMax / 2 ** 20).toFixed(2));
+    const problem = `its waiting messages and dead letters exceed ${mebibytes} MiB`;
+    const message = `the system takes no calls, because ${problem}; ${BACKLOG_REMEDY}`;
+    return new ConclaveError('LIMIT', message);
   }
 
   /** Returns false if the message does not take a reliable link. `type` is that of its event. */
@@ -73,6 +92,7 @@ export class Links {
     if (name === undefined) return false;
     const flags = this.#driver.host.drivers.get(name)?.handles(type) ? EXPECTED : 0;
     this.#senders.send(name, { payload: message.payload as Uint8Array, flags });
+    this.#unsealedBytes += message.payload.length;
     return true;
   }
 
@@ -124,6 +144,7 @@ export class Links {
   seal(): void {
     this.#receivers.seal();
     this.#senders.seal();
+    this.#unsealedBytes = 0;
     this.#publishCounts();
   }
 
@@ -195,11 +216,4 @@ export class Links {
     (own[OWN_CELLS.backlog] as number) += change;
     Atomics.add(system, SYSTEM_CELLS.backlog, change);
   }
-}
-
-/** The refusal of a call while the system is above its limit. */
-export function backlogError(): ConclaveError {
-  const problem = `waiting messages and dead letters exceed ${BACKLOG_BYTES_MAX() / 2 ** 20} MiB`;
-  const remedy = 'see health(), repair the receivers, and retry or discard the dead letters';
-  return new ConclaveError('LIMIT', `the system takes no calls, because its ${problem}; ${remedy}`);
 }

@@ -138,7 +138,7 @@ export function assertEvent(event: AnyEventObject): void {
   }
 }
 
-/** The error for an event above `STORED_MESSAGE_BYTES_MAX`. `scope` says where that limit applies. */
+/** The error for an event above `STORED_MESSAGE_BYTES_MAX`. `scope` says where it applies. */
 export function oversizedError({ type }: AnyEventObject, scope: string): Error {
   const problem = `the event '${type}' exceeds ${STORED_MESSAGE_BYTES_MAX / 2 ** 20} MiB`;
   return usage(`${problem}, the limit ${scope}; send the name of a file instead`);

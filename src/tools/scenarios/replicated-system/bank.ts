@@ -3,7 +3,7 @@ import { createMachine, enqueueActions, fromCallback, fromPromise, sendTo } from
 import type { Address } from '../../../../actors/ports.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { memberAddress, threadNames } from '../../../services/system/messaging/addresses.js';
-import { creatingPeer, sender } from '../../../services/system/messaging/peers.js';
+import { creatingPeer, peer, sender, senderOf } from '../../../services/system/messaging/peers.js';
 import { readRecord } from '../../../services/system/storage/records.js';
 
 export const ACCOUNTS = ['bank', ...[...'abce'].map((key) => memberAddress('account', key))];
@@ -27,8 +27,9 @@ interface Transfer {
   readonly wantsReply: boolean;
 }
 
-/** A `statement` changes no state. */
-export type BankEvent = Transfer | { readonly type: 'statement'; readonly id: number };
+/** A `statement` changes no state. An account passes a `referral` to the bank, which replies. */
+export type BankEvent = Transfer | { readonly type: 'statement' | 'referral'; readonly id: number };
+type AccountEvent = BankEvent | { readonly type: 'referred'; readonly caller: Address };
 
 /** A reply, an emitted event, or an event for the callback. */
 export interface Statement {
@@ -37,7 +38,7 @@ export interface Statement {
   readonly length: number;
 }
 
-const book = enqueueActions<Account, BankEvent, undefined>(({ context, event, enqueue }) => {
+const book = enqueueActions<Account, AccountEvent, undefined>(({ context, event, enqueue }) => {
   const { type, id, to, amount, delayMs, wantsReply } = event as Transfer;
   const sign = type === 'transfer' ? 1 : -1;
   const history = [...context.history, sign * id];
@@ -56,7 +57,7 @@ const unused = (() => {}) as never;
 
 const machine = createMachine({
   id: 'account',
-  types: {} as { context: Account; events: BankEvent },
+  types: {} as { context: Account; events: AccountEvent },
   context: NEW_ACCOUNT,
   invoke: { id: 'feed', src: fromCallback(unused) },
   initial: 'idle',
@@ -76,6 +77,15 @@ const machine = createMachine({
     transfer: { actions: book },
     credit: { actions: book },
     statement: { actions: sendTo(sender, ({ context }) => statementOf(context)) },
+    referral: {
+      actions: sendTo(peer('bank'), ({ event }) => ({ type: 'referred', caller: senderOf(event) })),
+    },
+    referred: {
+      actions: sendTo(
+        ({ event }) => peer(event.caller),
+        ({ context }) => statementOf(context),
+      ),
+    },
   },
 });
 

@@ -55,6 +55,15 @@ export const CLUSTER_BUGS: Readonly<Record<string, ClusterBug>> = {
     caughtBy: ['S15'],
     omits: rowsOfKind(ROW.calls),
   },
+  'forgets-replies-early': {
+    what: "a driver deletes a stored reply before the caller's server has it",
+    caughtBy: ['L8'],
+    link: ({ cells }) => {
+      const get = (target: Float64Array, key: string | symbol) =>
+        Number(key) >= TENURE_CELLS.confirmedMs ? Infinity : target[Number(key)];
+      return { cells: new Proxy(cells, { get }) };
+    },
+  },
   // Nothing leaves before its commit, and no read is stale.
   'releases-before-commit': {
     what: 'a driver treats a write as committed once it has passed the write on',

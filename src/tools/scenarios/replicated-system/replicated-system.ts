@@ -157,6 +157,7 @@ class BankRun {
         'transfer',
         'transfer',
         'statement',
+        'referral',
         'read',
         'read',
         'backup',

@@ -93,7 +93,7 @@ export class ServerProcess {
   call(account: Address, event: BankEvent, timeoutMs: number): void {
     const { sim, checker } = this.#cluster;
     const { caller } = this.#application;
-    const isAsk = event.type === 'statement' || event.wantsReply;
+    const isAsk = event.type !== 'transfer' || event.wantsReply;
     const body = encodeMessage(isAsk ? 'event' : 'awaited', event, {
       isStrict: false,
       mayCreate: true,
@@ -101,7 +101,7 @@ export class ServerProcess {
     });
     const { to, payload } = outgoing(NAMES, { from: APPLICATION, to: account }, body);
     const request = { text: `the ${event.type} ${event.id} of ${this.name}` };
-    const onAnswer = checker.onRequest(account);
+    const onAnswer = checker.onRequest(event.type === 'referral' ? 'bank' : account);
     const reject = (): void => {
       this.#pending.delete(request);
       this.main.gather(() => caller.end(to, number));

@@ -9,19 +9,37 @@ import type { RowKey } from '../../../../src/services/system/storage/rows.js';
 
 function replicatedLog() {
   const rows = new Map<RowKey, Uint8Array>();
-  const log = new CallLog([], { isReplicated: true });
+  const confirmed = new Map<number, number>();
+  let nowMs = 0;
+  const receipts = {
+    elapsedMs: () => ++nowMs,
+    confirmedMs: (slot: number) => confirmed.get(slot) ?? 0,
+  };
+  const log = new CallLog([], receipts);
+  const write = () => log.store((key, value) => (value ? rows.set(key, value) : rows.delete(key)));
+  const reply = (slot: number, number: number, bytes = 1) => {
+    const correlation = slot * CORRELATIONS_PER_SLOT + number;
+    log.replyWaits({ to: 'app', kind: 'custom', correlation, payload: new Uint8Array(bytes) });
+    const onCommit = write();
+    log.replySent();
+    onCommit?.();
+  };
   return {
-    call(slot: number, number: number, floor = number, bytes = 1) {
-      log.take('app', { caller: slot * CALLERS_PER_SLOT, number, floor });
-      const correlation = slot * CORRELATIONS_PER_SLOT + number;
-      log.replyWaits({ to: 'app', kind: 'custom', correlation, payload: new Uint8Array(bytes) });
-      const onCommit = log.store((key, value) => (value ? rows.set(key, value) : rows.delete(key)));
-      log.replySent();
-      onCommit?.();
+    reply,
+    call(slot: number, number: number, bytes = 1) {
+      log.take('app', { caller: slot * CALLERS_PER_SLOT, number, floor: number });
+      reply(slot, number, bytes);
+    },
+    confirm: (slot: number) => confirmed.set(slot, ++nowMs),
+    /** Returns whether the cleanup has written. */
+    cleanUp() {
+      const writes = log.prepareCleanup();
+      write()?.();
+      return writes;
     },
     /** The numbers of the calls whose replies a successor would send to the slot. */
     storedFor(slot: number) {
-      const { loadedReplies } = new CallLog([...rows], { isReplicated: true });
+      const { loadedReplies } = new CallLog([...rows], receipts);
       const numbers = loadedReplies.map(
         (it) => Number(it.correlation) - slot * CORRELATIONS_PER_SLOT,
       );
@@ -30,17 +48,36 @@ function replicatedLog() {
   };
 }
 
-test('a reply stays stored until its server shows that the call has ended', async (t) => {
+test('a reply stays stored until its server has it, whichever driver was called', async (t) => {
   const log = replicatedLog();
+  log.reply(1, 7);
   log.call(1, 1);
-  for (let number = 1; number <= 50; number++) log.call(2, number);
-  t.same([log.storedFor(1), log.storedFor(2)], [[1], [49, 50]]);
+  for (let number = 1; number <= 50; number++) {
+    log.confirm(2);
+    log.call(2, number);
+  }
+  t.same(
+    [log.storedFor(1), log.storedFor(2)],
+    [
+      [7, 1],
+      [49, 50],
+    ],
+  );
+  log.confirm(1);
   log.call(1, 2);
   t.same(log.storedFor(1), [2]);
 });
 
-test('one long call keeps only the latest replies of its server', async (t) => {
+test('a driver keeps only the latest replies of a server that is gone', async (t) => {
   const log = replicatedLog();
-  for (let number = 1; number <= 100; number++) log.call(1, number, 1, 500_000);
-  t.same(log.storedFor(1), [96, 97, 98, 99, 100]);
+  for (let number = 1; number <= 10; number++) log.call(1, number, 5 << 20);
+  t.same(log.storedFor(1), [6, 7, 8, 9, 10]);
+});
+
+test('an idle driver deletes a large reply once it has arrived, and then stops writing', async (t) => {
+  const log = replicatedLog();
+  log.call(1, 1, 1 << 20);
+  t.same([log.cleanUp(), log.cleanUp(), log.storedFor(1)], [true, false, [1]]);
+  log.confirm(1);
+  t.same([log.cleanUp(), log.cleanUp(), log.storedFor(1)], [true, false, []]);
 });

@@ -3,6 +3,7 @@
  * server, and repeats the pending questions there. Its listener repeats the pending calls.
  */
 import type { Address } from '../../../../../actors/ports.js';
+import { assert } from '../../../../../machines/assert.js';
 import { failureError } from '../../../../runtime/host/failure.js';
 import { ConclaveError } from '../../../../runtime/support/errors.js';
 import type { EventLoop } from '../../../../runtime/support/event-loop.js';
@@ -74,6 +75,7 @@ export class ActiveLink {
 
   /** Switches to a newer active server. Pass its relay if it is this server. */
   follow(active: ActiveServer, relay?: Relay): void {
+    assert(!relay || active.server === this.#parts.server, 'only the active server has a relay');
     if (this.#closeReason || active.epoch <= (this.active?.epoch ?? 0)) return;
     this.active = active;
     this.#open(relay);

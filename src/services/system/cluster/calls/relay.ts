@@ -7,6 +7,7 @@
  */
 import { getOrAdd } from '../../../../../actors/get-or-add.js';
 import type { Address, Envelope } from '../../../../../actors/ports.js';
+import { assert } from '../../../../../machines/assert.js';
 import { limit } from '../../../../../machines/limits.js';
 import { describeFailure } from '../../../../runtime/host/failure.js';
 import type { EventLoop } from '../../../../runtime/support/event-loop.js';
@@ -16,6 +17,7 @@ import { controlOf } from '../../messaging/frames.js';
 import { decodeMessage, type Refusal } from '../../messaging/messages.js';
 import type { Question } from '../../threads/feed.js';
 import type { Cancel } from '../table/client.js';
+import { TENURE_CELLS } from '../tenure.js';
 import type { Carried, Command, FromActive, HealthReport, ToActive } from './messages.js';
 import { type Frame, Stream, TRAFFIC, unknownSessionFrame } from './stream.js';
 
@@ -43,6 +45,8 @@ export interface RelayTarget {
 export interface RelayParts {
   readonly loop: EventLoop;
   readonly target: RelayTarget;
+  /** See `Tenure.cells`. The relay tells the drivers there which replies have arrived. */
+  readonly cells: Float64Array;
   /** See `Tenure.afterCommit`. */
   afterCommit(done: () => void): void;
   transmit(server: string, frame: readonly Uint8Array[]): void;
@@ -54,6 +58,8 @@ interface Session {
   readonly stream: Stream<FromActive, ToActive> | undefined;
   /** Undefined until `open` has arrived. */
   slot?: number;
+  /** The time by which the session was given the replies that had waited for it. */
+  openedMs?: number;
   readonly questions: Map<number, Cancel>;
   /** The highest correlation number of a call to each driver. */
   readonly lastCalls: Map<Address, number>;
@@ -97,9 +103,11 @@ export class Relay {
       const session = this.#add(server, { send: (message) => stream.send(message), stream });
       this.#lastSessions.set(server, frame.session);
     }
-    const { stream } = this.#sessions.get(server) ?? {};
-    if (stream?.session === frame.session) stream.receive(frame);
-    else if (!this.#isPaused) transmit(server, [unknownSessionFrame(frame.session)]);
+    const current = this.#sessions.get(server);
+    if (current?.stream?.session === frame.session) {
+      current.stream.receive(frame);
+      this.#publishReceipt(current);
+    } else if (!this.#isPaused) transmit(server, [unknownSessionFrame(frame.session)]);
   }
 
   /** Takes a message that a driver has sent to the application. */
@@ -208,6 +216,8 @@ export class Relay {
 
   #handle(session: Session, message: ToActive): void {
     const { target } = this.#parts;
+    const isFirst = session.slot === undefined;
+    assert(isFirst === (message.type === 'open'), "a session has one 'open', as its first message");
     if (message.type === 'call') {
       const isRepeated = message.correlation <= (session.lastCalls.get(message.driver) ?? 0);
       if (!isRepeated) session.lastCalls.set(message.driver, message.correlation);
@@ -233,6 +243,15 @@ export class Relay {
     this.#parked.delete(slot);
     session.send({ type: 'health', health: this.#parts.target.health() });
     for (const reply of parked) session.send(reply);
+    session.openedMs = this.#parts.loop.elapsedMs();
+    this.#publishReceipt(session);
+  }
+
+  /** This server's own session has each reply at once. */
+  #publishReceipt({ stream, slot = 0, openedMs = Infinity }: Session): void {
+    const confirmedMs = stream?.confirmedMs ?? Infinity;
+    // The replies that had waited for the session are older than the batch that carries them.
+    if (confirmedMs > openedMs) this.#parts.cells[TENURE_CELLS.confirmedMs + slot] = confirmedMs;
   }
 
   /** The driver gets the question at once, so that a watch sees the steps of later calls. */

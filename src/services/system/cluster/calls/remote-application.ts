@@ -1,5 +1,6 @@
 /** The application's calls on a server of a cluster. They all go through its `ActiveLink`. */
 import type { Address, Outgoing } from '../../../../../actors/ports.js';
+import { assert } from '../../../../../machines/assert.js';
 import { Endpoint } from '../../../../runtime/host/endpoint.js';
 import { failureError } from '../../../../runtime/host/failure.js';
 import type { EventLoop, Timer } from '../../../../runtime/support/event-loop.js';
@@ -32,6 +33,7 @@ export class RemoteApplication implements LinkListener {
 
   constructor(parts: RemoteParts) {
     const { definition, loop, slot } = parts;
+    assert(slot > 0, 'a server has a slot before it makes calls');
     this.#parts = parts;
     this.drivers = driverSpecsOf(definition);
     // The random part keeps a reply to an earlier process from answering a call of this one.

@@ -9,6 +9,7 @@
  * end notices a loss, and asks for the missing frames. Nothing is resent merely for being slow.
  */
 import { ByteReader, ByteWriter, concatenate } from '../../../../../actors/codec/bytes.js';
+import { assert } from '../../../../../machines/assert.js';
 import { limit } from '../../../../../machines/limits.js';
 import type { EventLoop } from '../../../../runtime/support/event-loop.js';
 import { decodeBatch, encodeBatch, type FromActive, type ToActive } from './messages.js';
@@ -71,6 +72,8 @@ export interface StreamParts<In> {
 
 interface UnconfirmedFrame<Out> {
   readonly bytes: Uint8Array;
+  /** When the first message of its batch was given to the stream. */
+  readonly sinceMs: number;
   /** Only the last frame of a batch has its messages. */
   readonly messages: readonly Out[] | undefined;
 }
@@ -83,6 +86,7 @@ export class Stream<Out extends ToActive | FromActive, In extends ToActive | Fro
   backlogBytes = 0;
   readonly #parts: StreamParts<In>;
   #batch: Out[] = [];
+  #batchSinceMs = 0;
   /** These follow the `#confirmed` frames. The first `#sent` of them are in flight. */
   readonly #frames: UnconfirmedFrame<Out>[] = [];
   #confirmed = 0;
@@ -102,8 +106,16 @@ export class Stream<Out extends ToActive | FromActive, In extends ToActive | Fro
     this.heardMs = parts.loop.elapsedMs();
   }
 
+  /** The other end has all messages that were given to `send` before this time. */
+  get confirmedMs(): number {
+    const newestMs = this.#batch.length > 0 ? this.#batchSinceMs : this.#parts.loop.elapsedMs();
+    return this.#frames[0]?.sinceMs ?? newestMs;
+  }
+
   send(message: Out): void {
-    if (this.#batch.push(message) === 1) this.#parts.loop.soon(() => this.#flush());
+    if (this.#batch.push(message) > 1) return;
+    this.#batchSinceMs = this.#parts.loop.elapsedMs();
+    this.#parts.loop.soon(() => this.#flush());
   }
 
   /** Calls `done` once the other end has all messages so far. */
@@ -120,6 +132,7 @@ export class Stream<Out extends ToActive | FromActive, In extends ToActive | Fro
 
   receive(frame: Frame): void {
     const { flags, number, bytes } = frame;
+    assert(frame.session === this.session, 'a stream gets only the frames of its session');
     this.heardMs = this.#parts.loop.elapsedMs();
     this.#confirm(frame);
     const isNext = number === this.#received && bytes.length > 0;
@@ -151,7 +164,12 @@ export class Stream<Out extends ToActive | FromActive, In extends ToActive | Fro
     const step = FRAME_BYTES_MAX();
     for (let at = 0; at < batch.length; at += step) {
       const bytes = batch.subarray(at, at + step);
-      this.#frames.push({ bytes, messages: at + step < batch.length ? undefined : messages });
+      const isLast = at + step >= batch.length;
+      this.#frames.push({
+        bytes,
+        sinceMs: this.#batchSinceMs,
+        messages: isLast ? messages : undefined,
+      });
     }
     this.backlogBytes += batch.length;
     this.#pump();
@@ -172,6 +190,7 @@ export class Stream<Out extends ToActive | FromActive, In extends ToActive | Fro
     }
     this.#pump();
     if (this.#frames.length > 0) return;
+    assert(this.backlogBytes === 0 && this.#inFlightBytes === 0, 'no frames means no bytes');
     const done = this.#onConfirmed;
     this.#onConfirmed = undefined;
     done?.();
