@@ -11,7 +11,7 @@ import { ConclaveError } from '../../runtime/support/errors.js';
 import { hashOf } from './messaging/addresses.js';
 
 /** A `kill` or another actor's crash can hit any work, so one death proves nothing. */
-const FATAL_DEATHS = 2;
+export const FATAL_DEATHS = 2;
 /** A driver remembers this many deaths. A later one replaces the oldest. */
 const DEATHS_MAX = 128;
 

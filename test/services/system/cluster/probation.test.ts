@@ -74,6 +74,29 @@ test('a fatal step that comes after the budget costs one more server', async (t)
   t.equal(runsOfBadStep(cluster(), 2_000), 4);
 });
 
+for (const order of ['aaaaaaaaaa', 'ababababab', 'aaabbaabba']) {
+  test(`two steps that end the process both become fatal, in the order ${order}`, async (t) => {
+    const { takeOver } = cluster();
+    // Each letter names the first step of an epoch. No dead letter is committed before a death.
+    const deaths = [...order].findIndex((first) => {
+      const { begin } = takeOver();
+      return [first, first === 'a' ? 'b' : 'a'].every((name) => begin(name).verdict === 'fatal');
+    });
+    t.equal(deaths, 5);
+  });
+}
+
+test('a retry of a fatal step runs, and a stable epoch forgets the deaths', async (t) => {
+  const subject = cluster();
+  runsOfBadStep(subject);
+  const { begin } = subject.takeOver();
+  t.same([begin('bad').verdict, begin('bad').verdict], ['fatal', 'run']);
+  const { loop, probation } = subject.takeOver();
+  probation.onStarted((done) => done());
+  loop.advance(1_000);
+  t.equal(runsOfBadStep(subject), 3);
+});
+
 test('a server that has only lost its lease does not count as a death', async (t) => {
   const subject = cluster();
   for (let count = 0; count < 10; count++) {

@@ -38,15 +38,23 @@ export interface TableProgress {
   readonly version: string | null;
 }
 
+/** A step that began on probation in this epoch, and has not returned. */
+export interface UnfinishedStep {
+  readonly name: string;
+  readonly epoch: number;
+}
+
 export interface TableState extends TableProgress {
   /** Identifies the claim of this epoch, so that its sender recognizes it. */
   readonly claim: number;
   /** Whether the callbacks of all earlier epochs had ended at the last claim or release. */
   readonly isQuiet: boolean;
-  /** See `probation.ts` for these six. */
+  /** See `probation.ts` for these four. */
   readonly isStable: boolean;
   readonly isOnProbation: boolean;
   readonly isOverBudget?: boolean;
+  readonly unfinishedSteps?: readonly UnfinishedStep[];
+  /** A server of 0.10.0 finds the fatal step with these three. It ignores `unfinishedSteps`. */
   readonly step: string | null;
   readonly suspectStep: string | null;
   readonly fatalStep: string | null;
@@ -89,7 +97,10 @@ export type Control =
 
 /** The part of the state that a commit may change. */
 export type Note = Partial<
-  Pick<TableState, 'version' | 'isStable' | 'isOverBudget' | 'step' | 'suspectStep'>
+  Pick<
+    TableState,
+    'version' | 'isStable' | 'isOverBudget' | 'unfinishedSteps' | 'step' | 'suspectStep'
+  >
 >;
 
 export interface Commit {
