@@ -89,6 +89,10 @@ export class Supervisor {
     this.#expiriesMs = new Float64Array(crashLog).subarray(1);
   }
 
+  get windowMs(): number {
+    return this.#policy.windowMs;
+  }
+
   get hasGivenUp(): boolean {
     return this.#verdict[0] === VERDICT.refused || this.#verdict[0] === VERDICT.final;
   }

@@ -6,7 +6,8 @@
  * - If the step for a promise's outcome fails, a persistent instance stores that outcome, and stays
  *   down. Each later start repeats the step.
  * - An uncaught exception in an invoke is a crash. If the same invoke crashes again, a persistent
- *   instance stores that its outcome is unknown, and stays down.
+ *   instance stores that its outcome is unknown, and stays down. A run that has lasted for the
+ *   supervisor's window clears the invoke's earlier crashes.
  * - Any other failure stops the instance, and its driver has it restarted.
  */
 import type { AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
@@ -499,12 +500,24 @@ export class MachineInstance {
     start: (onCrashes: Pick<InvokeListener, 'crash' | 'exit'>) => RunningInvoke,
   ): void {
     const driver = this.#driver;
-    const { fatalWork } = driver;
+    const { fatalWork, host } = driver;
     const work = this.#workOf(invoke);
+    const healthyFromMs = host.monotonicMs() + (host.supervisor?.windowMs ?? Infinity);
+    const forgetOldCrashes = (): void => {
+      // The timers and sockets of an earlier run can outlast that run, and prove nothing.
+      if (this.#stepper !== stepper || host.monotonicMs() < healthyFromMs) return;
+      this.#crashedKeys?.delete(invoke.key);
+      fatalWork?.forget(work);
+    };
     const crash = (error: unknown): void => {
+      forgetOldCrashes();
       driver.post('invoke', invoke.id, () => this.#handleCrash(stepper, invoke, error));
     };
-    const run = (): RunningInvoke => start({ crash, exit: () => fatalWork?.mark(work) });
+    const exit = (): void => {
+      forgetOldCrashes();
+      fatalWork?.mark(work);
+    };
+    const run = (): RunningInvoke => start({ crash, exit });
     if (fatalWork?.isFatal(work)) crash(fatalError(`the invoke '${invoke.id}'`, 'thread'));
     else driver.running.set(invoke, fatalWork ? fatalWork.run(work, run) : run());
   }

@@ -479,7 +479,11 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       this.log.set(name, undefined);
     }
     this.links?.onRemoval(name);
-    this.outbox.whenStored(() => this.host.publish(name, undefined));
+    this.outbox.whenStored(() => {
+      // Until the removal is stored, a restart restores the member, and needs its deaths.
+      this.fatalWork?.forgetAllOf(name);
+      this.host.publish(name, undefined);
+    });
   }
 
   #backoffMs(member: MachineInstance, error: Error): number | undefined {
