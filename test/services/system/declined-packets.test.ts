@@ -1,6 +1,7 @@
 /** A deploy makes a reliable link lossy while its sender still stores packets. */
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines have no types.
 import { test } from 'tap';
+import { FATAL_WORK_CELLS } from '../../../src/services/system/fatal-work.js';
 import { peer } from '../../../src/services/system/index.js';
 import {
   localDriversOf,
@@ -34,7 +35,8 @@ function startEnd(records: readonly Uint8Array[], more: object): TestHost {
     outgoingTo: new Int32Array(2),
   };
   const links = { drivers: localDriversOf(system, names), memory, probes: false, warn() {} };
-  return new TestHost(spec, records, { names, links }).settle();
+  const workMarks = new Float64Array(FATAL_WORK_CELLS);
+  return new TestHost(spec, records, { names, links, workMarks }).settle();
 }
 
 function transfer(from: TestHost, to: TestHost, count = Infinity): void {
