@@ -20,6 +20,7 @@ const DRIVER_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface BackpressureDriver {
   isFull(): boolean;
+  now(): Micros;
   setTimer(name: string, micros: Micros): void;
   fireTimer(name: string): void;
   /** Call this after each step. */
@@ -31,6 +32,7 @@ interface HeldWork {
   readonly invoke: Invoke;
   /** The size of the event, or 0. */
   readonly bytes: number;
+  readonly heldAt: Micros;
   readonly run: () => void;
 }
 
@@ -41,6 +43,9 @@ export class Backpressure {
   /** The work of all invokes, oldest first, and the sum of its sizes. */
   readonly #queue = new Set<HeldWork>();
   #bytes = 0;
+  /** It stands at `#head`. A new iterator would first skip all entries that were deleted. */
+  readonly #cursor = this.#queue.values();
+  #head: HeldWork | undefined;
   /** The same work, by its invoke. */
   readonly #byInvoke = new Map<Invoke, { readonly queue: Set<HeldWork>; bytes: number }>();
   #isPolling = false;
@@ -58,16 +63,22 @@ export class Backpressure {
     return this.#byInvoke.has(invoke);
   }
 
+  /** A timer that is due later waits, or a timeout would overtake the event that prevents it. */
+  get timersUpTo(): Micros {
+    return this.#oldest()?.heldAt ?? Infinity;
+  }
+
   /** Returns true if the timer must wait. `fireTimer` then gets it again at each poll. */
-  holdsTimer(name: string): boolean {
-    if (this.#timers.size === 0 && !this.#driver.isFull()) return false;
+  holdsTimer(name: string, dueAt: Micros): boolean {
+    const isFull = this.#driver.isFull();
+    if (this.#timers.size === 0 && !isFull && dueAt <= this.timersUpTo) return false;
     this.#timers.add(name);
-    this.#poll(POLL_MICROS);
+    this.#poll(isFull ? POLL_MICROS : 0);
     return true;
   }
 
   hold(invoke: Invoke, run: () => void, bytes = 0): void {
-    const work = { invoke, bytes, run };
+    const work = { invoke, bytes, heldAt: this.#driver.now(), run };
     const own = getOrAdd(this.#byInvoke, invoke, () => ({ queue: new Set<HeldWork>(), bytes: 0 }));
     own.queue.add(work);
     own.bytes += bytes;
@@ -105,13 +116,23 @@ export class Backpressure {
     this.#isPolling = false;
     this.#timers.clear();
     for (const timer of timers) driver.fireTimer(timer);
-    for (const work of this.#queue) {
-      if (driver.isFull()) break;
-      this.#remove(work);
-      work.run();
-      if (driver.isTurnOver()) break;
-    }
+    while (this.runOldest()) if (driver.isTurnOver()) break;
     if (this.#queue.size > 0) this.#poll(driver.isFull() ? POLL_MICROS : 0);
+  }
+
+  /** Returns false if no work waits, or the backlog is full. */
+  runOldest(): boolean {
+    const work = this.#oldest();
+    if (work === undefined || this.#driver.isFull()) return false;
+    this.#remove(work);
+    work.run();
+    return true;
+  }
+
+  #oldest(): HeldWork | undefined {
+    if (this.#queue.size === 0) return undefined;
+    if (!this.#head || !this.#queue.has(this.#head)) this.#head = this.#cursor.next().value;
+    return this.#head;
   }
 
   #remove(work: HeldWork): void {

@@ -115,6 +115,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   #isTurnOver = (): boolean => false;
   protected readonly backpressure = new Backpressure({
     isFull: () => this.links?.isFull === true,
+    now: () => this.now,
     setTimer: (name, micros) => this.ports.timers.set(name, micros),
     fireTimer: (name) => this.fireTimer(name),
     isTurnOver: () => this.#isTurnOver(),
@@ -376,6 +377,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   /** A promise's events never wait, because its result must not overtake them. */
   #handleOrHold({ event, sources, handle, fail }: LateEvent): void {
     const { backpressure, running } = this;
+    // Otherwise a fast callback would lengthen the queue although the backlog has space again.
+    backpressure.runOldest();
     const invokes = [...sources];
     const isOfPromise = invokes.some((it) => running.get(it)?.isPromise);
     if (!isOfPromise && invokes.some((it) => this.#overflowed.has(it))) return;

@@ -120,7 +120,8 @@ class MachineActor extends MachineDriver {
 
   protected fireTimer(name: string): void {
     // A step may have cancelled the timer while it waited.
-    if (!this.#deadlines.has(name) || this.backpressure.holdsTimer(name)) return;
+    const dueAt = this.#deadlines.get(name);
+    if (dueAt === undefined || this.backpressure.holdsTimer(name, dueAt)) return;
     this.#deadlines.delete(name);
     this.#instance.fireTimer(name);
   }

@@ -32,6 +32,11 @@ const source = createMachine({
     listen: {
       invoke: { id: 'feed', src: fromCallback(unused), input: ({ self }: any) => self, onError },
     },
+    race: {
+      invoke: { id: 'feed', src: fromCallback(unused) },
+      after: { 5000: { target: 'idle', actions: note(() => 'timeout') } },
+      on: { paid: { target: 'idle', actions: note(() => 'paid') } },
+    },
     watch: {
       invoke: {
         id: 'stream',
@@ -44,7 +49,7 @@ const source = createMachine({
   },
   on: {
     ...Object.fromEntries(
-      ['idle', 'poll', 'listen', 'watch', 'finish'].map((it) => [it, `.${it}`]),
+      ['idle', 'poll', 'listen', 'race', 'watch', 'finish'].map((it) => [it, `.${it}`]),
     ),
     item: { actions: [note(({ n }) => n), sendPage] },
   },
@@ -103,6 +108,23 @@ async function setUp(t: Test, name: string, more: object = {}) {
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 
 for (const name of ['one', 'box#A']) {
+  for (const [paidAtMs, winner] of [
+    [1000, 'paid'],
+    [6000, 'timeout'],
+  ] as const) {
+    test(`backlog: a held event and a held timer of ${name} keep their order: ${winner}`, async (t) => {
+      const { system, world, ref, seen, fill, repair } = await setUp(t, name);
+      await ref.send({ type: 'race' });
+      await fill();
+      await system.advance(paidAtMs);
+      world.feed.sendBack({ type: 'paid' });
+      await system.advance(10_000);
+      t.same(await seen(), []);
+      await repair();
+      t.same(await seen(), [winner]);
+    });
+  }
+
   for (const more of [{}, { concurrency: { fetch: 1 } }]) {
     test(`backlog: ${name} takes results, but starts no promise, with ${JSON.stringify(more)}`, async (t) => {
       const { system, world, ref, seen, fill, repair } = await setUp(t, name, more);

@@ -247,7 +247,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       this.#startStoredSoon();
       return;
     }
-    if (this.backpressure.holdsTimer(name)) {
+    if (this.backpressure.holdsTimer(name, this.#timers.next() ?? 0)) {
       this.#endBackoffs();
       this.#pacer.run('timers', this.now, () => {
         const timer = this.#expiries.takeDue(this.now);
@@ -257,9 +257,10 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       return;
     }
     this.#alarm = undefined;
-    this.#timersUpTo = this.now;
+    this.#timersUpTo = Math.min(this.now, this.backpressure.timersUpTo);
     this.#pacer.run('timers', this.now, () => {
-      const timer = this.links?.isFull ? undefined : this.#timers.takeDue(this.now);
+      const upTo = Math.min(this.now, this.backpressure.timersUpTo);
+      const timer = this.links?.isFull ? undefined : this.#timers.takeDue(upTo);
       if (timer !== undefined) this.#fire(timer.member, timer.name);
       return timer !== undefined;
     });
@@ -373,7 +374,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const isExpired = (this.#expiries.deadlineOf(member, EXPIRY) ?? Infinity) <= this.now;
     if (isExpired && !this.host.isClosing()) this.#remove(member.name);
     while (member.stage.name === 'running') {
-      if (!this.host.isClosing() && !this.links?.isFull) this.#timersUpTo = this.now;
+      if (!this.host.isClosing() && !this.links?.isFull) {
+        this.#timersUpTo = Math.min(this.now, this.backpressure.timersUpTo);
+      }
       const timer = this.#timers.takeDueOf(member, this.#timersUpTo);
       if (timer === undefined) break;
       this.#fire(member, timer.name);
