@@ -11,7 +11,7 @@ import {
 } from './layout.js';
 
 /** A group does not shrink below the smallest size that survives a failure. */
-export const PER_SERVER_MIN = 3;
+const PER_SERVER_MIN = 3;
 /** Each replica adds to the leader's work, and seven already survive three failures. */
 export const PER_SERVER_MAX = 7;
 
