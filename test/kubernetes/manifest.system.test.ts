@@ -44,10 +44,11 @@ test('mapreduce --on kubernetes: the manifests match the schema, and their comma
   for (const [flags, stderr] of [
     [[...volume, '--submit'], /kubectl was not found/],
     [[...volume, '--resume'], /--resume needs/],
-    [['--on', 'threads', '--submit'], /--submit needs --on kubernetes/],
   ] as const) {
     t.match(await conclave([...plan, ...flags], withoutKubectl), { code: 2, stderr });
   }
+  const onThreads = await conclave([...plan.with(-1, 'threads'), '--submit'], withoutKubectl);
+  t.match(onThreads, { code: 2, stderr: /--submit needs --on kubernetes/ });
   const planned = await conclave([...plan, ...volume], { cwd });
   t.match(planned, { code: 0, stderr: /kubectl patch job conclave-[\w-]+-reduce / });
   const { items } = JSON.parse(planned.stdout) as { readonly items: readonly Job[] };

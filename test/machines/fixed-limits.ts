@@ -70,6 +70,7 @@ const ENDS_OF_GUARANTEES = `
   actors/durable/deploy-order.ts DEPLOYS_MAX
   actors/durable/roll-call.ts HOSTS_MAX
   actors/kv/change-log.ts CHEAP_VALUE_BYTES
+  machines/topology/group-size.ts PER_SERVER_MAX
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/jobs/job-runner.ts WAITING_EVENTS_MAX
   src/services/durable/xstate/stored-delays.ts RETIRED_MAX
@@ -90,6 +91,7 @@ const LOOP_BOUNDS = `
   src/services/durable/xstate/invoke-usage.ts DEPTH_MAX
   src/services/durable/xstate/origins.ts CLOCK_READS_MAX
   src/services/redis/requests/long-read.ts TRIES_MAX
+  src/services/system/fatal-work.ts DEATHS_MAX
   src/services/system/links/senders.ts PROBE_TICKS_MAX
   src/services/system/stepping/stepper.ts MICROSTEPS_MAX
   src/store/remote/client-connection.ts SILENT_TICKS_MAX
