@@ -16,7 +16,7 @@ import {
 import { pathToFileURL } from 'node:url';
 import { crc32 } from 'node:zlib';
 import { getOrAdd } from '../../../actors/get-or-add.js';
-import { localPath, TYPESCRIPT_FILE } from '../support/user-module.js';
+import { localPath, TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
 import { isIgnoredAsset } from './assets.js';
 import { type CompiledFile, compiledFiles } from './compiled.js';
 import { isConclave, isLibrary, isOwnImport } from './frames.js';
@@ -87,7 +87,9 @@ export async function linkErrorOf(url: string): Promise<unknown> {
   // Node.js links all imports first. It then runs them in order, and the first one throws.
   const imports = [moduleWith(`throw new Error('${LINKED}')`), url];
   const code = imports.map((it) => `import ${JSON.stringify(it)};`).join('');
-  return import(moduleWith(code)).catch((error) => (error?.message === LINKED ? undefined : error));
+  // A bundler would fail at an `import()` here, before Conclave could say that it must be external.
+  const loading = UserModule.load(moduleWith(code));
+  return loading.catch((error) => (error?.message === LINKED ? undefined : error));
 }
 
 /** Returns false in Bun and Jest. They have no hooks, and load modules in their own way. */
