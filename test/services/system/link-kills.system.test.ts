@@ -43,8 +43,7 @@ const spec = { machine, persist: true };
 export default defineSystem({ actors: { a: spec, b: spec }, families: { box: spec } });`;
 
 /** Prints what has arrived since the last kill. Then it dies under load, unless it has no aim. */
-const PROGRAM = `import { writeSync } from 'node:fs';
-import { startSystem } from 'conclave/system';
+const PROGRAM = `import { startSystem } from 'conclave/system';
 const { pairs, aim, shareThreads } = JSON.parse(process.argv[2]);
 const system = await startSystem({ module: 'system.mjs', dataDir: 'data', shareThreads });
 const FOREVER = { timeoutMs: Infinity };
@@ -56,7 +55,8 @@ const links = await Promise.all(pairs.map(async ([from, to]) => {
   const { context } = await refOf(to).waitFor((it) => it.context.seen[from]?.at(-1)[1] === sent, FOREVER);
   return { sent, seen: context.seen[from] };
 }));
-writeSync(1, JSON.stringify({ links, letters: await system.deadLetters.list(FOREVER) }));
+const report = JSON.stringify({ links, letters: await system.deadLetters.list(FOREVER) });
+await new Promise((resolve) => process.stdout.write(report, resolve));
 if (aim === undefined) await system.close();
 else await Promise.all([...pairs, ...pairs].map(async (pair, caller) => {
   for (let call = 0; ; call++) {

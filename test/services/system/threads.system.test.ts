@@ -128,7 +128,9 @@ test('startSystem: a killed process loses nothing that an actor has acknowledged
   const callers = 8;
   let acknowledged = 0;
   for (let kills = 1; kills <= 3; kills++) {
-    const child = spawn(process.execPath, [WRITER, dataDir, `${callers}`]);
+    const child = spawn(process.execPath, [WRITER, dataDir, `${callers}`], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     child.stdout.on('data', (dots) => {
       acknowledged += dots.length;
       if (acknowledged > 500 * kills) child.kill('SIGKILL');
