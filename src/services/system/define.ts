@@ -33,7 +33,7 @@ type Any = any;
  */
 export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
   readonly machine: M;
-  /** The machine's input, as for `createActor`. */
+  /** The machine's input, as for `createActor`. In a family, `create` may give a member another. */
   readonly input?: InputFrom<M>;
   /**
    * Stores each step before its effects leave the actor. Otherwise a restart starts afresh. With a
@@ -196,14 +196,9 @@ export type StubsFor<Machine, Memory, Names extends string> = {
 /** As for `createActor`, the input is required unless its type allows `undefined`. */
 type ActorOf<M extends AnyStateMachine> =
   undefined extends InputFrom<M> ? SystemActor<M> : ActorWithInput<M>;
-type FamilyOf<M extends AnyStateMachine> =
-  undefined extends InputFrom<M> ? SystemFamily<M> : FamilyWithInput<M>;
 
-// With interfaces instead of intersections, the compiler's message starts with the missing field.
+// With an interface, unlike an intersection, the compiler's message starts with the missing field.
 interface ActorWithInput<M extends AnyStateMachine> extends SystemActor<M> {
-  readonly input: InputFrom<M>;
-}
-interface FamilyWithInput<M extends AnyStateMachine> extends SystemFamily<M> {
   readonly input: InputFrom<M>;
 }
 
@@ -246,7 +241,7 @@ export interface SystemSource<
   StubNames extends string = string,
 > extends Omit<SystemConfig<M, Memory>, 'actors' | 'invariant' | 'eventually' | 'stubs'> {
   readonly actors?: { readonly [Name in keyof M]: ActorOf<M[Name]> };
-  readonly families?: { readonly [Name in keyof F]: FamilyOf<F[Name]> };
+  readonly families?: { readonly [Name in keyof F]: SystemFamily<F[Name]> };
   /** The events that the application may send. The search sends them at any time, in any order. */
   readonly requests?: NoInfer<RequestsFor<M, F>>;
   /** Must hold after every step. */

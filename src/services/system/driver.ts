@@ -424,7 +424,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       this.#calls.onKeyReply(key.tag, from, encodeMessage('event', event));
       return undefined;
     }
-    if (from.includes('@')) visitObjects(event, markServer);
+    if (from.includes('@')) visitObjects([event, delivery.input], markServer);
     const rejection = this.deliver(delivery);
     // A finished receiver rejects a call, and a message that was held or was a dead letter.
     const isIgnored =

@@ -123,6 +123,8 @@ export class MachineInstance {
   countedIn: readonly (AnyStateNode | 'failed')[] | undefined;
   readonly #driver: InstanceDriver;
   #stage: Stage = STOPPED;
+  /** The input of a member without `persist`, with which it starts afresh after a crash. */
+  #input: unknown;
   /** The last snapshot before a crash, until the instance runs again. */
   #stoppedIn: AnyMachineSnapshot | undefined;
   /** The keys of the invokes that have had an uncaught exception since the last retry. */
@@ -156,8 +158,9 @@ export class MachineInstance {
   }
 
   /** Starts from a stored state, or else afresh. `recover` must follow before any input. */
-  start(stored?: ActorState, cause = BOOT): StepFailure | undefined {
+  start(stored?: ActorState, cause = BOOT, input = this.#input): StepFailure | undefined {
     const { spec, host } = this.#driver;
+    if (!spec.persist) this.#input = input;
     const stepper: MachineStepper = new MachineStepper({
       name: this.name,
       spec,
@@ -167,7 +170,7 @@ export class MachineInstance {
     this.#stage = { name: 'running', stepper };
     this.finishedMs = stored?.finishedMs;
     const step = this.#attempt(undefined, () =>
-      stored ? stepper.restore(stored) : stepper.initial(),
+      stored ? stepper.restore(stored) : stepper.initial(input),
     );
     if ('error' in step) {
       this.#stage = STOPPED;

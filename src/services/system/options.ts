@@ -5,6 +5,7 @@ import type {
   AnyMachineSnapshot,
   AnyStateMachine,
   EventFromLogic,
+  InputFrom,
   Observer,
   SnapshotFrom,
   StateValue,
@@ -22,6 +23,7 @@ import type { SystemHealth } from './application/health.js';
 import type { ActorInspection, ActorTimer } from './application/inspection.js';
 import type { SystemDefinition } from './define.js';
 import type { MemberStatus } from './host.js';
+import type { CreateOption } from './messaging/creation.js';
 import type { FeedSummary } from './threads/feed.js';
 
 type StorageOption = 'dataDir' | 'fsync';
@@ -90,11 +92,14 @@ export interface CallOptions extends Abortable {
   readonly timeoutMs?: number;
 }
 
-export interface EventOptions extends CallOptions {
+export interface EventOptions<M extends AnyStateMachine = AnyStateMachine> extends CallOptions {
   /** Rejects with `EVENT_IGNORED` if the event takes no transition. */
   readonly strict?: boolean;
-  /** With false, the call rejects with `NOT_FOUND` instead of creating a member. Default true. */
-  readonly create?: boolean;
+  /**
+   * With false, the call rejects with `NOT_FOUND` instead of creating a member. With `{ input }`, a
+   * new member gets that input instead of the family's. Default true.
+   */
+  readonly create?: CreateOption<M>;
   /**
    * A later call with the same key and event applies nothing, and gives this call's result. The key
    * belongs to one persistent actor or member, and lasts for its `idempotencyKeyTtlMs`.
@@ -164,6 +169,8 @@ export interface DeadLetter {
   readonly sender: string;
   readonly receiver: string;
   readonly event: AnyEventObject;
+  /** The `input` with which the message creates its member, if the sender gave one. */
+  readonly input?: unknown;
   /** Why the message became a dead letter. If its step threw, `cause` is the exception. */
   readonly error: Error;
   readonly createdAt: Date;
@@ -206,12 +213,12 @@ export interface CloseOptions {
 export interface RemoteRef<M extends AnyStateMachine = AnyStateMachine> {
   readonly name: string;
   /** Resolves when the actor has handled the event and, with `persist`, has stored the step. */
-  send(event: EventFromLogic<M>, options?: EventOptions): Promise<void>;
+  send(event: EventFromLogic<M>, options?: EventOptions<M>): Promise<void>;
   /**
    * Resolves with the first event that an actor sends to this event's sender. The caller may give
    * the type of that event as `Reply`, which is not checked at run time.
    */
-  ask<Reply = AnyEventObject>(event: EventFromLogic<M>, options?: EventOptions): Promise<Reply>;
+  ask<Reply = AnyEventObject>(event: EventFromLogic<M>, options?: EventOptions<M>): Promise<Reply>;
 }
 
 /**
@@ -248,7 +255,7 @@ export interface MachineRef<M extends AnyStateMachine = AnyStateMachine> extends
 }
 
 /**
- * The member of a family with one key. It need not exist: `send` and `ask` create it.
+ * The member of a family with one key. It need not exist: `create`, `send` and `ask` create it.
  *
  * @example
  * const exists = async (order: MemberRef) => (await order.getSnapshot()) !== undefined;
@@ -256,6 +263,13 @@ export interface MachineRef<M extends AnyStateMachine = AnyStateMachine> extends
 export interface MemberRef<M extends AnyStateMachine = AnyStateMachine>
   extends Omit<MachineRef<M>, 'getSnapshot' | 'inspect'> {
   readonly key: string;
+  /**
+   * Creates the member with this `input`, or else with the family's. If the key already has a
+   * member, that member stays unchanged, and `created` is false.
+   */
+  create(
+    options?: Omit<EventOptions, 'strict' | 'create'> & { readonly input?: InputFrom<M> },
+  ): Promise<{ readonly created: boolean }>;
   /** Reads the current snapshot, or undefined if the key has no member. */
   getSnapshot(options?: CallOptions): Promise<SnapshotFrom<M> | undefined>;
   /** Like the `inspect` of a named actor. Resolves with undefined if the key has no member. */
@@ -314,6 +328,10 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
   /** The lower level, for `pause`, `stats` and `visualize`. */
   readonly actorSystem: ActorSystem;
   /** Returns a reference to the actor `NAME@SERVER`, or with a key, to a member of that family. */
+  remote<M extends AnyStateMachine = AnyStateMachine>(
+    address: string,
+    key: string,
+  ): RemoteRef<M> & Pick<MemberRef<M>, 'create'>;
   remote<M extends AnyStateMachine = AnyStateMachine>(address: string, key?: string): RemoteRef<M>;
   /** Reports on each actor and family at once, even while an actor is blocked or down. */
   health(): SystemHealth<keyof S['actors'] & string, keyof FamiliesOf<S> & string>;

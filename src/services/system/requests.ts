@@ -1,28 +1,44 @@
 /** The field `requests` of a system: the events that the search sends, as the application would. */
 
-import type { AnyActorLogic, AnyEventObject, EventFromLogic } from 'xstate';
+import type { AnyEventObject, AnyStateMachine, EventFromLogic } from 'xstate';
 import type { Address } from '../../../actors/ports.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
-import { BOOLEAN, checkOptions, NUMBER, OBJECT, STRING } from '../../runtime/support/misspelt.js';
+import { checkOptions, NUMBER, OBJECT, STRING } from '../../runtime/support/misspelt.js';
 import { memberAddress } from './messaging/addresses.js';
+import {
+  CREATE_EVENT,
+  type CreateOption,
+  type Creation,
+  creationOf,
+} from './messaging/creation.js';
 import { encodeMessage } from './messaging/messages.js';
 
 /**
  * An event that the application may send, or its type. The search sends it any number of times,
- * unless `times` limits it. In a family, that limit applies to each key.
+ * unless `times` limits it. In a family, that limit applies to each key. In a family,
+ * `{ create: { input } }` without `send` stands for the call `create`.
  *
  * @example
  * const requests: SystemRequest[] = ['pay', { type: 'add', id: 7 }, { send: 'cancel', times: 1 }];
  */
-export type SystemRequest =
-  string | AnyEventObject | ({ readonly send: string | AnyEventObject } & RequestOptions);
+export type SystemRequest = AnyEventRequest<AnyStateMachine> | CreateRequest<AnyStateMachine>;
 
-interface RequestOptions {
+type AnyEventRequest<M extends AnyStateMachine> =
+  string | AnyEventObject | WrappedRequest<M, string | AnyEventObject>;
+
+interface CreateRequest<M extends AnyStateMachine> {
+  readonly create: Exclude<CreateOption<M>, false>;
+  readonly times?: number;
+  readonly send?: never;
+}
+
+interface WrappedRequest<M extends AnyStateMachine, Event> {
+  readonly send: Event;
   readonly times?: number;
   /** By default, the search tries both calls if the step reads its sender. */
   readonly as?: 'send' | 'ask';
-  /** With false, the request creates no member, as for a call. */
-  readonly create?: boolean;
+  /** As for a call: with false, the request creates no member, and `{ input }` gives it one. */
+  readonly create?: CreateOption<M>;
 }
 
 /**
@@ -53,25 +69,29 @@ type ActorRequests<Machine> = [Machine] extends [never] ? never : readonly Reque
 
 type FamilyRequests<Machine> = [Machine] extends [never]
   ? never
-  : { readonly keys: readonly string[]; readonly events: readonly RequestFor<Machine>[] };
+  : {
+      readonly keys: readonly string[];
+      readonly events: readonly (
+        | RequestFor<Machine>
+        | CreateRequest<Extract<Machine, AnyStateMachine>>
+      )[];
+    };
 
-type RequestFor<Machine> = Machine extends AnyActorLogic
+type RequestFor<Machine> = Machine extends AnyStateMachine
   ? string extends EventFromLogic<Machine>['type']
-    ? SystemRequest
-    : EventOrType<EventFromLogic<Machine>> | WrappedRequest<EventOrType<EventFromLogic<Machine>>>
+    ? AnyEventRequest<Machine> | CreateRequest<Machine>
+    :
+        | EventOrType<EventFromLogic<Machine>>
+        | WrappedRequest<Machine, EventOrType<EventFromLogic<Machine>>>
   : never;
-
-interface WrappedRequest<Event> extends RequestOptions {
-  readonly send: Event;
-}
 
 /** The type alone stands for an event that needs no other field. */
 type EventOrType<Event> = Event extends { type: infer Type }
   ? Event | ({ type: Type } extends Event ? Type : never)
   : never;
 
-/** One event for one actor or member. */
-export interface ListedRequest {
+/** One event for one actor or member, or one `create` call. */
+export interface ListedRequest extends Creation {
   /** The name of the actor or the family. */
   readonly name: string;
   readonly key?: string;
@@ -80,9 +100,8 @@ export interface ListedRequest {
   readonly event: AnyEventObject;
   /** How often one run may send the request. Without a limit, this is `Infinity`. */
   readonly times: number;
-  /** Undefined if the application may use either call. */
-  readonly as: RequestOptions['as'] | undefined;
-  readonly mayCreate: boolean;
+  /** Undefined if the application may use either `send` or `ask`. */
+  readonly as: 'send' | 'ask' | 'create' | undefined;
 }
 
 interface RequestingSystem {
@@ -91,7 +110,8 @@ interface RequestingSystem {
   readonly requests?: object;
 }
 
-const REQUEST_FIELDS = { send: undefined, times: NUMBER, as: STRING, create: BOOLEAN };
+const REQUEST_FIELDS = { send: undefined, times: NUMBER, as: STRING, create: undefined };
+const CREATE_FIELDS = { create: undefined, times: NUMBER };
 const FAMILY_FIELDS = { keys: undefined, events: undefined };
 
 /** Lists the requests by name, then by key, then by event. Throws `USAGE` for a malformed one. */
@@ -109,7 +129,12 @@ function requestsOfActor(name: string, entry: unknown): ListedRequest[] {
   if (!Array.isArray(entry)) {
     throw usage(`'${name}' is an actor, so requests.${name} must be a list, as in ['start']`);
   }
-  return Array.from(entry, (it) => ({ name, address: name, ...parse(it, `requests.${name}`) }));
+  return Array.from(entry, (it) => {
+    const request = parse(it, `requests.${name}`);
+    if (request.as !== 'create' && request.input === undefined)
+      return { name, address: name, ...request };
+    throw usage(`requests.${name} cannot create '${name}', which is not a family; remove 'create'`);
+  });
 }
 
 function requestsOfFamily(name: string, entry: unknown): ListedRequest[] {
@@ -132,8 +157,14 @@ function requestsOfFamily(name: string, entry: unknown): ListedRequest[] {
 function parse(request: unknown, where: string): Omit<ListedRequest, 'name' | 'address'> {
   const fields = Object(request);
   const isWrapped = 'send' in fields && !('type' in fields);
-  if (isWrapped) checkOptions(`a request of ${where}`, fields, REQUEST_FIELDS);
-  const { send, times = Infinity, as, create = true } = isWrapped ? fields : { send: request };
+  const isCreate = !isWrapped && !('type' in fields) && Boolean(fields.create);
+  const subject = `a request of ${where}`;
+  if (isWrapped || isCreate)
+    checkOptions(subject, fields, isCreate ? CREATE_FIELDS : REQUEST_FIELDS);
+  const given = isWrapped || isCreate ? fields : { send: request };
+  const { times = Infinity, as } = given;
+  const send = isCreate ? CREATE_EVENT : given.send;
+  const creation = creationOf(subject, given.create);
   const event = typeof send === 'string' ? { type: send } : send;
   if (typeof event?.type !== 'string') {
     const forms = "'pay', { type: 'add', name: 'tea' } or { send: 'pay', times: 1 }";
@@ -146,9 +177,9 @@ function parse(request: unknown, where: string): Omit<ListedRequest, 'name' | 'a
     throw usage(`'as' of '${event.type}' in ${where} must be 'send' or 'ask'`);
   }
   try {
-    encodeMessage('event', event);
+    encodeMessage('event', event, { isStrict: false, ...creation });
   } catch (error) {
     throw usage(`${where}: ${messageOf(error)}`);
   }
-  return { event, times, as, mayCreate: create };
+  return { event, times, as: isCreate ? 'create' : as, ...creation };
 }

@@ -16,22 +16,27 @@ export interface Receiver {
   readonly handled: readonly string[];
   /** The types of its listed requests. */
   readonly requested: readonly string[];
+  /** Whether its requests include the call `create`. */
+  readonly hasCreate: boolean;
 }
 
 export function receiversOf(system: SystemDefinition): Receiver[] {
-  const requests = requestsOf(system);
+  const all = requestsOf(system);
+  const requests = all.filter(({ as }) => as !== 'create');
   return Array.from(specsOf(system), ([name, { machine }]) => ({
     name,
     isFamily: !Object.hasOwn(system.actors, name),
     handled: [...new Set(eventsOf(machine))],
     requested: [...new Set(requests.flatMap((it) => (it.name === name ? [it.event.type] : [])))],
+    hasCreate: all.some((it) => it.name === name && it.as === 'create'),
   }));
 }
 
 /** Lists the requests of each receiver that has any, as in `order (add, pay)`. */
 export function requestTexts(receivers: readonly Receiver[]): string[] {
-  return receivers.flatMap(({ name, requested }) => {
-    return requested.length === 0 ? [] : [`${name} (${requested.join(', ')})`];
+  return receivers.flatMap(({ name, requested, hasCreate }) => {
+    const calls = hasCreate ? ['create()', ...requested] : requested;
+    return calls.length === 0 ? [] : [`${name} (${calls.join(', ')})`];
   });
 }
 

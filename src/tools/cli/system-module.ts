@@ -2,7 +2,12 @@
 import { loadModule } from '../../runtime/loader/load.js';
 import { requireSystem } from '../../services/system/load.js';
 import { requestsOf } from '../../services/system/requests.js';
-import { type Example, examplesOf } from '../viz/live/system-requests.js';
+import {
+  type Example,
+  examplesOf,
+  inputsOf,
+  type ListedInput,
+} from '../viz/live/system-requests.js';
 
 export interface ModuleNames {
   readonly actors: readonly string[];
@@ -12,11 +17,17 @@ export interface ModuleNames {
 export interface ModuleFacts extends ModuleNames {
   /** The visualizer's dialog suggests these events. Only the user sends them. */
   readonly examples: readonly Example[];
+  readonly inputs: readonly ListedInput[];
 }
 
 export async function inspect(url: string): Promise<ModuleFacts> {
   const system = requireSystem(await loadModule(url));
   const { actors, families = {} } = system;
-  const examples = examplesOf(requestsOf(system));
-  return { actors: Object.keys(actors), families: Object.keys(families), examples };
+  const requests = requestsOf(system);
+  return {
+    actors: Object.keys(actors),
+    families: Object.keys(families),
+    examples: examplesOf(requests),
+    inputs: inputsOf(requests),
+  };
 }

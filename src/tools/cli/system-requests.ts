@@ -7,13 +7,15 @@ import type { FamilyRef, RunningSystem } from '../../services/system/options.js'
 import type { ScenarioRequest } from '../sim/scenario.js';
 import {
   type Backlog,
-  type Example,
+  CREATE_TYPE,
   eventOf,
   type InstanceState,
+  inputFor,
   KEYS_PER_PAGE,
   type KeyPage,
   type LetterSummary,
 } from '../viz/live/system-requests.js';
+import type { ModuleFacts } from './system-module.js';
 
 /** The browser gets only the earliest timers of an actor. */
 const TIMERS_MAX = 50;
@@ -23,7 +25,7 @@ const LETTERS_MAX = 20;
 /** `running` is undefined until the actors have started. Resolves with the text for the browser. */
 export async function answerRequest(
   running: RunningSystem | undefined,
-  examples: readonly Example[],
+  { examples, inputs }: Pick<ModuleFacts, 'examples' | 'inputs'>,
   request: ScenarioRequest,
 ): Promise<string> {
   if (request.type === 'requests') return JSON.stringify(examples);
@@ -51,7 +53,12 @@ export async function answerRequest(
   if (request.type !== 'send')
     throw new RangeError(`'${request.type}' works only in the playground`);
   const event = eventOf(request);
-  await target.send(event);
+  const input = inputFor(inputs, name, event);
+  if (family !== undefined && event.type === CREATE_TYPE) {
+    const { created } = await family.get(String(request['key'])).create({ input });
+    return `${target.name} ${created ? 'was created' : 'already exists'}.`;
+  }
+  await target.send(event, { create: { input } });
   return `${target.name} has received “${event.type}”.`;
 }
 

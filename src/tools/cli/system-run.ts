@@ -131,7 +131,7 @@ async function runActors(
         system,
         lives: livesOf(system),
         systemActors,
-        askSystem: (request) => answerRequest(running, names.examples, request),
+        askSystem: (request) => answerRequest(running, names, request),
       }),
   });
   if (open && page !== undefined) openBrowser(page.address);

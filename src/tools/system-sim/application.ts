@@ -8,7 +8,7 @@ import {
   outgoing,
   type SystemNames,
 } from '../../services/system/messaging/addresses.js';
-import { encodeMessage } from '../../services/system/messaging/messages.js';
+import { CALL_KINDS, encodeMessage } from '../../services/system/messaging/messages.js';
 import type { ListedRequest } from '../../services/system/requests.js';
 import { simulatedNames } from './families.js';
 import { narrateArrival } from './story.js';
@@ -31,24 +31,19 @@ export class Application {
    * and that of an `ask` is `application#NUMBER`. By default, each request has a new number.
    */
   request(
-    {
-      address,
-      event,
-      as,
-      mayCreate,
-    }: Pick<ListedRequest, 'address' | 'event' | 'as' | 'mayCreate'>,
+    request: Pick<ListedRequest, 'address' | 'event' | 'as' | 'mayCreate' | 'input'>,
     number = ++this.#requestCount,
   ): void {
+    const { address, event, as = 'ask', mayCreate, input } = request;
     const { sim, coverage } = this.#run;
     const route = { from: APPLICATION, to: address };
-    const options = { isStrict: false, mayCreate };
-    const body = encodeMessage(as === 'send' ? 'awaited' : 'event', event, options);
+    const body = encodeMessage(CALL_KINDS[as], event, { isStrict: false, mayCreate, input });
     const message: Outgoing = {
       ...outgoing(this.#names, route, body),
       rpc: 'request',
       correlation: number,
     };
-    coverage.noteEvent(event.type, []);
+    if (as !== 'create') coverage.noteEvent(event.type, []);
     narrateArrival(sim, sim.deliverNow(APPLICATION, message));
   }
 }

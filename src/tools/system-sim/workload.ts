@@ -225,11 +225,11 @@ export class Workload {
   }
 
   /** Guards do not count. A member that may be absent counts as handling each event. */
-  #isHandled({ name, address, event }: ListedRequest): boolean {
+  #isHandled({ name, address, event, as }: ListedRequest): boolean {
     const { snapshot, incarnation, expiresAt = 0 } = this.#latest.get(address) ?? {};
     if (snapshot === undefined || incarnation !== this.#sim.actor(name).incarnation) return true;
     if (snapshot.status !== 'active') return this.#sim.now >= expiresAt;
-    return handledTypesOf(snapshot).some((key) => takes(key, event.type));
+    return as !== 'create' && handledTypesOf(snapshot).some((key) => takes(key, event.type));
   }
 }
 
@@ -242,10 +242,11 @@ function elementAt<T>(list: readonly T[], position: number): T {
  * A limit holds across a deploy. Returns how many of the earlier requests count toward this entry,
  * and removes them from `earlier`, because a request may be listed more than once.
  */
-function takeSent(earlier: readonly Candidate[], { address, event, times }: ListedRequest): number {
+function takeSent(earlier: readonly Candidate[], request: ListedRequest): number {
+  const { address, event, input, times } = request;
   let sent = 0;
   for (const it of earlier) {
-    if (it.address !== address || !isSameData(it.event, event)) continue;
+    if (it.address !== address || !isSameData([it.event, it.input], [event, input])) continue;
     const count = Math.min(it.sent, times - sent);
     it.sent -= count;
     sent += count;

@@ -6,7 +6,7 @@ import { afterTurn } from './real-loop.js';
 import type { Scheduler } from './scheduler.js';
 
 /** These calls send a message, so their rejections have a `reason`. */
-const SENDING = ['send', 'ask', 'remove'];
+const SENDING = ['send', 'ask', 'remove', 'create'];
 /**
  * These calls copy their event or start to watch at once. All others first let the actors finish,
  * so that a read sees the result of a stub that the test has just resolved.

@@ -5,6 +5,7 @@ import {
   defineSystem,
   type FamilyRef,
   type MemberListOptions,
+  member,
   type RunningSystem,
   type SystemDefinition,
   type SystemRequests,
@@ -107,10 +108,34 @@ export function inputs(machine: AnyStateMachine, source: SystemSource): void {
   defineSystem(source);
   // @ts-expect-error: the actor needs an input.
   defineSystem({ actors: { till: { machine: till } } });
-  // @ts-expect-error: the family needs an input.
   defineSystem({ families: { till: { machine: till } } });
   // @ts-expect-error: the input has another type.
   defineSystem({ actors: { till: { machine: till, input: { cents: '1' } } } });
+}
+
+export async function memberInputs(tills: FamilyRef<typeof till>): Promise<void> {
+  const ref = tills.get('A');
+  (await ref.create({ input: { cents: 1 }, idempotencyKey: 'a' })).created satisfies boolean;
+  await ref.send({ type: 'open' }, { create: { input: { cents: 1 } } });
+  member<typeof till>('till', 'A', { create: { input: { cents: 1 } } });
+  const families = { till: { machine: till } };
+  const keys = ['A'];
+  const create = { input: { cents: 1 } };
+  defineSystem({
+    families,
+    requests: { till: { keys, events: [{ create }, { send: 'a', create }] } },
+  });
+  const wrong = { input: { cents: '1' } };
+  // @ts-expect-error: the input has another type.
+  await ref.create(wrong);
+  // @ts-expect-error: the input has another type.
+  await ref.ask({ type: 'open' }, { create: wrong });
+  // @ts-expect-error: the input has another type.
+  member<typeof till>('till', 'A', { create: wrong });
+  // @ts-expect-error: the input has another type.
+  defineSystem({ families, requests: { till: { keys, events: [{ create: wrong }] } } });
+  // @ts-expect-error: the input has another type.
+  defineSystem({ families: { till: { machine: till, ...wrong } } });
 }
 
 export function stubs(stub: SystemStub, options: TestSystemOptions): void {

@@ -1,5 +1,4 @@
 /** The application's access to the dead letters of all actors and families. */
-import type { AnyEventObject } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { endsOf, letterId, type StoredLetter, splitLetterId } from '../links/dead-letters.js';
@@ -49,13 +48,14 @@ function describeLetter(driver: Address, [number, value]: StoredLetter): DeadLet
   const letter = decodeKept<Letter>(value);
   const { payload, error, createdMs } = letter;
   const { from: sender, to: receiver } = endsOf(letter);
-  const event: AnyEventObject = decodeMessage(payload)?.event ?? { type: labelOf(payload) ?? '' };
+  const { event = { type: labelOf(payload) ?? '' }, input } = decodeMessage(payload) ?? {};
   const id = letterId(driver, number);
   return {
     id,
     sender,
     receiver,
     event,
+    ...(input !== undefined && { input }),
     error: reportedError(error),
     createdAt: new Date(createdMs),
   };

@@ -17,6 +17,7 @@ import {
   driverOf,
   KEY_LENGTH_MAX,
   memberAddress,
+  memberOf,
   outgoing,
   partitionsOf,
   type SystemNames,
@@ -30,9 +31,11 @@ import {
   headerBytesOf,
   TOKEN_LENGTH,
 } from '../messaging/call-header.js';
+import { CREATE_EVENT, creationOf } from '../messaging/creation.js';
 import { controlOf, encodeControl } from '../messaging/frames.js';
 import {
   assertEvent,
+  CALL_KINDS,
   decodeMessage,
   encodeMessage,
   type MessageOptions,
@@ -62,7 +65,15 @@ const DEFAULT_TIMEOUT_MS = 5_000;
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
 const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0, idempotencyKey: 0 };
 const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, status: 0, limit: 0, cursor: 0 };
-const KINDS = { send: 'awaited', ask: 'event', remove: 'remove' } as const;
+const OPTIONS = {
+  send: EVENT_OPTIONS,
+  ask: EVENT_OPTIONS,
+  remove: CALL_OPTIONS,
+  create: { ...CALL_OPTIONS, input: 0, idempotencyKey: 0 },
+};
+
+/** The options of any call that sends a message. */
+type SendingOptions = EventOptions & { readonly input?: unknown };
 
 /** A named actor or a partition, on this server or on the active one of a cluster. */
 export interface CalledDriver {
@@ -130,13 +141,17 @@ export class References {
     };
   }
 
-  remote(name: Address): RemoteRef {
+  remote(name: Address): RemoteRef & Pick<MemberRef, 'create'> {
     return {
       name,
       send: async (event, options) => {
         await this.#call('send', name, event, options);
       },
       ask: (event, options) => this.#call('ask', name, event, options) as Promise<never>,
+      create: async (options) => {
+        const { type } = await this.#call('create', name, CREATE_EVENT, options);
+        return { created: type !== 'exists' };
+      },
     };
   }
 
@@ -203,6 +218,7 @@ export class References {
           subscribe,
           waitFor,
           retry,
+          create: (options) => this.remote(address).create(options),
           key,
         };
       },
@@ -229,27 +245,29 @@ export class References {
   }
 
   async #call(
-    method: keyof typeof KINDS,
+    method: keyof typeof CALL_KINDS,
     name: Address,
     event: AnyEventObject,
-    options: EventOptions | undefined,
+    options: SendingOptions | undefined,
   ): Promise<AnyEventObject> {
-    const wanted = checkedCall(method, options);
-    const { timeoutMs, signal, isStrict, mayCreate, idempotencyKey } = wanted;
+    const wanted = checkedCall(method, name, options);
+    const { timeoutMs, signal, isStrict, mayCreate, input, idempotencyKey } = wanted;
     const driver = driverOf(this.#names, name);
     const isNumbered = this.#placements.get(driver)?.persists ?? true;
     if (idempotencyKey !== undefined && !isNumbered) throw keyWithoutPersist(name);
     assertEvent(event);
     const headerBytes = isNumbered ? headerBytesOf(idempotencyKey) : undefined;
     const body = encodeMessage(
-      KINDS[method],
+      CALL_KINDS[method],
       event,
-      { isStrict, mayCreate, headerBytes },
+      { isStrict, mayCreate, input, headerBytes },
       this.#cluster,
     );
     if (body.length > STORED_MESSAGE_BYTES_MAX) throw oversizedError(event, 'of a call');
     const key =
-      idempotencyKey === undefined ? undefined : callKeyOf(name, idempotencyKey, { method, event });
+      idempotencyKey === undefined
+        ? undefined
+        : callKeyOf(name, idempotencyKey, { method, event, input });
     const message = outgoing(this.#names, { from: APPLICATION, to: name }, body);
     const { to, kind } = message;
     const payload = message.payload as Uint8Array;
@@ -309,35 +327,40 @@ export class References {
 }
 
 function checkedCall(
-  method: keyof typeof KINDS,
-  options: EventOptions = {},
+  method: keyof typeof CALL_KINDS,
+  name: Address,
+  options: SendingOptions = {},
 ): Required<CallOptions> & MessageOptions & Pick<EventOptions, 'idempotencyKey'> {
-  checkCallOptions<CallOptions>(
+  checkCallOptions<CallOptions>(method, options, OPTIONS[method]);
+  const { strict = false, create, idempotencyKey } = method === 'remove' ? {} : options;
+  if (typeof strict !== 'boolean') throw usage(`'strict' of ${method} must be true or false`);
+  const { mayCreate, input } = creationOf(
     method,
-    options,
-    method === 'remove' ? CALL_OPTIONS : EVENT_OPTIONS,
+    method === 'create' ? { input: options.input } : create,
   );
-  const { strict = false, create = true, idempotencyKey } = method === 'remove' ? {} : options;
-  if (typeof strict !== 'boolean' || typeof create !== 'boolean') {
-    throw usage(`'strict' and 'create' of ${method} must be true or false`);
+  if ((input !== undefined || method === 'create') && memberOf(name) === undefined) {
+    throw usage(
+      `a call cannot create '${name}', which is not a member; give it an 'input' in defineSystem`,
+    );
   }
   if (idempotencyKey !== undefined && !isKey(idempotencyKey)) {
     throw usage(`idempotencyKey must be a Unicode string of 1 to ${KEY_LENGTH_MAX} characters`);
   }
   const timeoutMs = timeoutOf(method, options);
   const signal = signalOf(options);
-  return { timeoutMs, signal, isStrict: strict, mayCreate: create, idempotencyKey };
+  return { timeoutMs, signal, isStrict: strict, mayCreate, input, idempotencyKey };
 }
 
 /** Stored keys depend on this function, so its results must never change. */
 function callKeyOf(
   receiver: Address,
   key: string,
-  call: { readonly method: string; readonly event: AnyEventObject },
+  { method, event, input }: { method: string; event: AnyEventObject; input: unknown },
 ): CallKey {
   const hash = createHash('sha256').update(`${withoutServer(receiver)}\n${key}`);
   const token = hash.digest('base64url').slice(0, TOKEN_LENGTH);
-  return { token, digest: eventDigestOf([call.method, call.event]) };
+  const call = input === undefined ? [method, event] : [method, event, input];
+  return { token, digest: eventDigestOf(call) };
 }
 
 function isKey(key: unknown): boolean {

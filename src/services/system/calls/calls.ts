@@ -39,6 +39,7 @@ import type { ReplyReceipts } from './unconfirmed-replies.js';
 const ANSWERS = {
   handled: encodeMessage('handled', { type: 'handled' }),
   finished: encodeMessage('finished', { type: 'finished' }),
+  exists: encodeMessage('exists', { type: 'exists' }),
 };
 const RESEND = encodeControl({ kind: 'resend', position: 0, received: 0 });
 /** Stands for a reply that is too large to be stored. */
@@ -225,7 +226,9 @@ export class Calls {
     this.#draft = key;
     const rejection = this.#run({ envelope, delivery: { ...delivery, caller } });
     this.#draft = undefined;
-    if (rejection === undefined) this.#keys.add(key);
+    const exists = rejection?.reason === 'exists';
+    if (exists) this.#keys.setReply(key, ANSWERS.exists);
+    if (rejection === undefined || exists) this.#keys.add(key);
     else this.#waiters.delete(tagOf(key));
     this.#answer(call, rejection);
   }
@@ -236,7 +239,7 @@ export class Calls {
     if (header.key?.digest !== key.digest) {
       const problem = `the idempotency key of '${event.type}' was used for another call to '${to}'`;
       this.#refuse(call, usage(`${problem}; give each event its own key`));
-    } else if (kind !== 'event') this.#answer(call, undefined);
+    } else if (kind !== 'event') this.#replyTo(caller as Address, reply ?? ANSWERS.handled);
     else if (reply === undefined) this.#wait(call, header, key);
     else if (reply.length > LOST_REPLY.length) this.#replyTo(caller as Address, reply);
     else {
@@ -277,7 +280,9 @@ export class Calls {
 
   #answer(call: Call, rejection: Rejection | undefined): void {
     const { kind, caller } = call.delivery;
-    if (rejection?.reason === 'finished') this.#replyTo(caller as Address, ANSWERS.finished);
+    const reason = rejection?.reason;
+    if (reason === 'finished' || reason === 'exists')
+      this.#replyTo(caller as Address, ANSWERS[reason]);
     else if (rejection !== undefined) this.#refuse(call, rejection.error);
     else if (kind !== 'event') this.#replyTo(caller as Address, ANSWERS.handled);
   }

@@ -2,6 +2,7 @@
 import { copyData } from '../../../../actors/copy-data.js';
 import type { SystemActor } from '../define.js';
 import { fieldsInList, hasFields, listOfFields } from '../storage/initial-fields.js';
+import { decodeInput } from '../storage/member-input.js';
 import type { ActorRecord } from '../storage/records.js';
 
 export class FieldEdit {
@@ -16,13 +17,13 @@ export class FieldEdit {
    * Calls the machine's `context`. If that throws, the edit counts as empty: unchanged code must
    * load its records, even if it could no longer create them, as without its first `input`.
    */
-  constructor({ machine, input }: SystemActor, record: ActorRecord, self: () => object) {
+  constructor(spec: SystemActor, record: ActorRecord, self: () => object) {
     // The given machine may be a wrapper.
-    const { context } = machine.root.machine.config;
+    const { context } = spec.machine.root.machine.config;
+    const input = () => (record.input ? decodeInput(record.input) : copyData(spec.input));
     let initial: unknown;
     try {
-      initial =
-        typeof context === 'function' ? context({ input: copyData(input), self: self() }) : context;
+      initial = typeof context === 'function' ? context({ input: input(), self: self() }) : context;
       this.fields = listOfFields(initial);
     } catch {
       this.fields = record.fields;

@@ -229,7 +229,7 @@ export class StateLoader {
     try {
       const finishedMs = snapshot.status === 'done' ? record.finishedMs : undefined;
       const { fields } = edit ?? record;
-      const state = { snapshot, timers, invokes, finishedMs, version, fields };
+      const state = { snapshot, timers, invokes, finishedMs, version, fields, input: record.input };
       const bytes = encodeRecord(state, headerBytes, this.#options.cluster);
       if (record.fields === undefined && edit !== undefined) this.#noteFilled(edit, missing);
       // The decoded copy shares no object with other members, or with the module.

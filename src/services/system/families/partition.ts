@@ -24,6 +24,7 @@ import type {
 } from '../host.js';
 import { CREATION, MachineInstance, type StepFailure } from '../instance.js';
 import { KEY_LENGTH_MAX, memberAddress, memberOf } from '../messaging/addresses.js';
+import { MEMBER_EXISTS } from '../messaging/creation.js';
 import type { Delivery } from '../messaging/delivery.js';
 import { DELAYED } from '../messaging/frames.js';
 import type { Rejection } from '../messaging/messages.js';
@@ -225,8 +226,10 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       this.#remove(delivery.to);
       return undefined;
     }
-    const member = this.#current(delivery.to) ?? this.#create(delivery);
+    const existing = this.#current(delivery.to);
+    const member = existing ?? this.#create(delivery);
     if (!(member instanceof MachineInstance)) return member;
+    if (delivery.kind === 'create') return existing && MEMBER_EXISTS;
     // A message ends a backoff early, so that the partition needs no mailbox for each member.
     if (member.stage.name === 'backoff') this.#start(member);
     const { snapshot } = member;
@@ -426,7 +429,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
   }
 
-  #create({ to: name, event, mayCreate, caller }: Delivery): MachineInstance | Rejection {
+  #create({ to: name, event, mayCreate, input, caller }: Delivery): MachineInstance | Rejection {
     const { membersMax = MEMBERS_MAX } = this.spec;
     const absent = (code: ErrorCode, problem: string): Rejection => {
       return { reason: 'absent', error: new ConclaveError(code, problem) };
@@ -443,7 +446,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       return absent('LIMIT', `${problem}; remove finished members, or raise membersMax`);
     }
     const member = new MachineInstance(name, this);
-    const cause = member.start(undefined, CREATION)?.error;
+    const cause = member.start(undefined, CREATION, input)?.error;
     if (cause === undefined) {
       this.#members.set(name, member);
       this.#order?.add(member);

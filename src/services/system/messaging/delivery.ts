@@ -38,10 +38,10 @@ function decode(
 ): Delivery | undefined {
   const message = decodeMessage(addressed.payload);
   if (message === undefined) return undefined;
-  const { kind, event, isStrict } = message;
+  const { kind, event, isStrict, input } = message;
   const mayCreate = message.mayCreate && link?.mayCreate !== false;
   const route = routeOf(addressed.payload);
   const from = senderAddress(addressed, route);
   const to = route?.to ?? addressed.to;
-  return { kind, event, isStrict, mayCreate, from, to, caller, linkFlags: link?.flags };
+  return { kind, event, isStrict, mayCreate, input, from, to, caller, linkFlags: link?.flags };
 }

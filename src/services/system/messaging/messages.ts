@@ -6,6 +6,8 @@
  * The label is the start of the event's type. It comes first because the live view sees only the
  * first bytes of a payload. The event is in the format of `runtime/structured/`.
  *
+ * If the message has the input of a new member, the pair `[event, input]` replaces the event.
+ *
  * A call may have a header after its label, as a byte for the length and a `call-header.ts`.
  *
  * The router knows neither the members of a family, nor by which name an actor was addressed. Such
@@ -15,7 +17,10 @@
  */
 
 import type { AnyEventObject } from 'xstate';
-import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
+import {
+  type ClusterVersionSource,
+  hasClusterVersion8,
+} from '../../../../actors/cluster-version.js';
 import { encodeInPool } from '../../../../actors/codec/positional.js';
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import type { Failure } from '../../../runtime/host/failure.js';
@@ -25,6 +30,7 @@ import {
   forCluster,
 } from '../../../runtime/structured/structured.js';
 import { messageOf, type RejectionReason, usage } from '../../../runtime/support/errors.js';
+import { assertNoEarlyInput, type Creation, earlyCreationError } from './creation.js';
 import { FLAT_BYTES_MAX, writeFlatEvent } from './flat-events.js';
 
 /** These identify the formats. Another version needs another mark. */
@@ -47,13 +53,27 @@ const KINDS = [
   'refused',
   /** The request to remove a member. Its sender waits for `handled`. */
   'remove',
+  /** The request to create a member. Its sender waits for `handled` or `exists`. From version 8. */
+  'create',
+  /** The reply to `create` if the key already had a member. */
+  'exists',
 ] as const;
+
+/** The kind of message that each call sends. */
+export const CALL_KINDS = {
+  send: 'awaited',
+  ask: 'event',
+  remove: 'remove',
+  create: 'create',
+} as const;
 
 /** The `MessageOptions` are the high bits of the kind. */
 const STRICT = 0x40;
 const NO_CREATION = 0x80;
 const HAS_HEADER = 0x20;
-const KIND_MASK = 0x1f;
+/** From cluster version 8. Release 0.10.0 takes such a message for one of an unknown kind. */
+const HAS_INPUT = 0x10;
+const KIND_MASK = 0x0f;
 
 /**
  * A message on a reliable link must fit into a record of the log, even as a dead letter. A call has
@@ -85,19 +105,17 @@ export interface Refusal {
 export interface Rejection {
   /**
    * `ignored` is for a strict call. `absent` means that the member cannot be created, and `down`
-   * that it takes no steps now.
+   * that it takes no steps now. `exists` is for a `create` call, which still succeeds.
    */
-  readonly reason: 'finished' | 'ignored' | 'threw' | 'absent' | 'down';
+  readonly reason: 'finished' | 'ignored' | 'threw' | 'absent' | 'down' | 'exists';
   readonly error: Error;
   /** The exception has been reported. */
   readonly isReported?: true;
 }
 
-export interface MessageOptions {
+export interface MessageOptions extends Creation {
   /** The actor refuses the call if its event takes no transition. */
   readonly isStrict: boolean;
-  /** The message creates its member if the key has none. */
-  readonly mayCreate: boolean;
 }
 
 export interface SystemMessage extends MessageOptions {
@@ -167,22 +185,27 @@ export function encodeMessage(
   cluster?: ClusterVersionSource,
 ): Uint8Array {
   assertEvent(event);
+  const hasInput = options?.input !== undefined;
+  if ((hasInput || kind === 'create') && !hasClusterVersion8(cluster)) throw earlyCreationError();
+  assertNoEarlyInput(event, cluster);
   let flatBytes: number | undefined;
   let body: Uint8Array = flatEvent;
   try {
-    flatBytes = writeFlatEvent(event, flatEvent);
+    if (!hasInput) flatBytes = writeFlatEvent(event, flatEvent);
     if (flatBytes === undefined) {
-      body = encodeStructured(event, forCluster(LOSSLESS, cluster), encodeInPool);
+      const value = hasInput ? [event, options.input] : event;
+      body = encodeStructured(value, forCluster(LOSSLESS, cluster), encodeInPool);
     }
   } catch (error) {
-    throw usage(`cannot send the event '${event.type}': ${messageOf(error)}; send plain data`);
+    const subject = `the event '${event.type}'${hasInput ? ' with its input' : ''}`;
+    throw usage(`cannot send ${subject}: ${messageOf(error)}; send plain data`);
   }
   const written = writeLabel(event.type);
   const headerBytes = options?.headerBytes;
   const start = HEADER_BYTES + written + (headerBytes === undefined ? 0 : 1 + headerBytes);
   const payload = new Uint8Array(start + (flatBytes ?? body.length));
   payload[0] = MARK;
-  payload[1] = KINDS.indexOf(kind);
+  payload[1] = KINDS.indexOf(kind) | (hasInput ? HAS_INPUT : 0);
   if (options)
     payload[1] |= (options.isStrict ? STRICT : 0) | (options.mayCreate ? 0 : NO_CREATION);
   payload[2] = written;
@@ -201,12 +224,13 @@ export function decodeMessage(payload: Uint8Array): SystemMessage | undefined {
   const kind = kindOf(payload);
   if (kind === undefined) return undefined;
   try {
-    const event = decodeStructured(
-      payload.subarray(eventStart(payload), eventEnd(payload)),
-    ) as AnyEventObject;
-    if (typeof event.type !== 'string') return undefined;
     const bits = payload[1] as number;
-    return { kind, event, isStrict: (bits & STRICT) !== 0, mayCreate: (bits & NO_CREATION) === 0 };
+    const body = decodeStructured(payload.subarray(eventStart(payload), eventEnd(payload)));
+    const pair = bits & HAS_INPUT ? (body as [AnyEventObject, unknown]) : undefined;
+    const event = pair?.[0] ?? (body as AnyEventObject);
+    if (typeof event.type !== 'string') return undefined;
+    const isStrict = (bits & STRICT) !== 0;
+    return { kind, event, isStrict, mayCreate: (bits & NO_CREATION) === 0, input: pair?.[1] };
   } catch {
     return undefined;
   }

@@ -6,7 +6,9 @@ import type { ActorRefFrom, AnyActorRef, AnyStateMachine, EventObject } from 'xs
 import { SENDER } from '../../../../actors/copy-data.js';
 import type { Address } from '../../../../actors/ports.js';
 import { usage } from '../../../runtime/support/errors.js';
+import { checkOptions } from '../../../runtime/support/misspelt.js';
 import { memberAddress, memberOf } from './addresses.js';
+import { type CreateOption, creationOf } from './creation.js';
 
 const REFUSED_SEND = { value: refuseDirectSend };
 
@@ -23,6 +25,8 @@ export interface Peer {
    * the field. A reference that release 0.10.0 or earlier has stored lacks it, and may create.
    */
   readonly $mayCreate?: false;
+  /** The input of the member, if a message to this reference creates it. From version 8. */
+  readonly $input?: unknown;
 }
 
 interface Received extends EventObject {
@@ -52,8 +56,8 @@ export function peerData(address: Address): Peer {
 }
 
 /** Returns a target for `sendTo`. If the address is that of an absent member, it creates it. */
-export function creatingPeer(address: Address): AnyActorRef {
-  return targetOf({ $peer: address });
+export function creatingPeer(address: Address, input?: unknown): AnyActorRef {
+  return targetOf(input === undefined ? { $peer: address } : { $peer: address, $input: input });
 }
 
 function targetOf(data: Peer): AnyActorRef {
@@ -64,15 +68,27 @@ function targetOf(data: Peer): AnyActorRef {
 
 /**
  * Returns a target for `sendTo`: the member with this key, in the family `NAME` or `NAME@SERVER`.
- * A message to this target creates the member if the key has none.
+ * A message to this target creates the member if the key has none. With `create: { input }`, the
+ * new member gets that input. With `create: false`, no member is created.
  *
  * @example
  * const pay = sendTo(({ event }) => member('order', event.id), { type: 'pay' });
  */
-export function member(family: string, key: string): AnyActorRef;
-export function member<M extends AnyStateMachine>(family: string, key: string): ActorRefFrom<M>;
-export function member(family: string, key: string): unknown {
-  return creatingPeer(memberAddress(family, key));
+export function member(
+  family: string,
+  key: string,
+  options?: { readonly create?: CreateOption },
+): AnyActorRef;
+export function member<M extends AnyStateMachine>(
+  family: string,
+  key: string,
+  options?: { readonly create?: CreateOption<M> },
+): ActorRefFrom<M>;
+export function member(family: string, key: string, options?: { create?: unknown }): unknown {
+  const address = memberAddress(family, key);
+  checkOptions('member', options, { create: undefined });
+  const { mayCreate, input } = creationOf('member', options?.create);
+  return mayCreate ? creatingPeer(address, input) : peer(address);
 }
 
 /**

@@ -32,6 +32,7 @@ import { nameOfPeer, type Peer, peer, peerData, withSender } from '../messaging/
 import { receiverOf } from '../messaging/receivers.js';
 import { policyOf } from '../promise-options.js';
 import { listOfFields } from '../storage/initial-fields.js';
+import { encodeInput } from '../storage/member-input.js';
 import {
   type ActorState,
   encodeRecord,
@@ -146,11 +147,9 @@ interface Checkpoint extends Omit<StepperState, 'timers'> {
 }
 
 /** The receiver of a message that leaves the machine. */
-interface Receiver extends Pick<Timer, 'mayCreate'> {
+interface Receiver extends Pick<Timer, 'mayCreate' | 'input'> {
   readonly to: Address;
 }
-
-const WITHOUT_CREATION = { isStrict: false, mayCreate: false };
 
 /** The resolved parameters of `raise`, `sendTo` and `emit`. */
 interface SendParams {
@@ -187,6 +186,7 @@ export class MachineStepper {
   #microsteps = 0;
   #version: ActorState['version'];
   #fields: ActorState['fields'];
+  #input: ActorState['input'];
 
   constructor(options: StepperOptions) {
     this.#options = options;
@@ -199,7 +199,8 @@ export class MachineStepper {
     const { snapshot } = this;
     const timers = [...this.timers.values()];
     const invokes = [...this.#invokes.keys()];
-    return { snapshot, timers, invokes, version: this.#version, fields: this.#fields };
+    const input = this.#input;
+    return { snapshot, timers, invokes, version: this.#version, fields: this.#fields, input };
   }
 
   /** The pending timers, by their names in the actor's timer port. */
@@ -207,14 +208,16 @@ export class MachineStepper {
     return this.#timers.byName;
   }
 
-  initial(): Step {
+  /** `ownInput` is the input with which a member is created. It replaces that of the family. */
+  initial(ownInput?: unknown): Step {
     const { spec } = this.#options;
     this.#version = versionOf(spec);
+    this.#input = spec.persist ? encodeInput(ownInput) : undefined;
     return this.#run(() => {
       const actions: Action[] = [];
       this.#firstActions = actions;
       const fresh = copiedData();
-      const input = fresh(spec.input, 'declared');
+      const input = fresh(ownInput === undefined ? spec.input : ownInput, 'declared');
       const start = () => spec.machine.getInitialSnapshot(this.#scope, input);
       const freshContext: typeof fresh = (data, origin) => {
         if (spec.persist) this.#fields = listOfFields(data);
@@ -231,6 +234,7 @@ export class MachineStepper {
     const { snapshot, timers, invokes } = stored;
     this.#version = versionOf(this.#options.spec, stored);
     this.#fields = stored.fields;
+    this.#input = stored.input;
     return this.#run(() => {
       this.snapshot = snapshot;
       this.reviveSelf(snapshot.context);
@@ -489,8 +493,9 @@ export class MachineStepper {
       this.#deferredEvents.push(event);
     } else if (nameOfPeer(target) !== undefined) {
       const to = receiverOf(target as Peer, host.names, name);
-      const receiver: Receiver =
-        (target as Peer).$mayCreate === false ? { to, mayCreate: false } : { to };
+      const { $mayCreate, $input: input } = target as Peer;
+      let receiver: Receiver = $mayCreate === false ? { to, mayCreate: false } : { to };
+      if (input !== undefined) receiver = { to, input };
       if (params.delay === undefined) this.#send(receiver, event);
       else {
         // This reports a bad value now, and not when the timer fires.
@@ -515,9 +520,9 @@ export class MachineStepper {
     this.#effects?.push({ type: 'send', to: receiver.to, event, payload });
   }
 
-  #encode({ to, mayCreate }: Receiver, event: AnyEventObject): Uint8Array {
+  #encode({ to, mayCreate, input }: Receiver, event: AnyEventObject): Uint8Array {
     const { host, name } = this.#options;
-    const options = mayCreate === false ? WITHOUT_CREATION : undefined;
+    const options = { isStrict: false, mayCreate: mayCreate !== false, input };
     const payload = encodeMessage('event', event, options, host.cluster);
     if (payload.length > STORED_MESSAGE_BYTES_MAX && mayBeReliable(host.names, name, to)) {
       throw oversizedError(event, 'between persistent actors');
@@ -539,7 +544,7 @@ export class MachineStepper {
   /** Sets a timer for the event. Returns false if the event has no delay. */
   #delay(
     { event, id, delay }: SendParams,
-    receiver: Pick<Timer, 'to' | 'invoke' | 'mayCreate'>,
+    receiver: Pick<Timer, 'to' | 'invoke' | 'mayCreate' | 'input'>,
   ): boolean {
     const isAfter = id === event.type && id.startsWith('xstate.after.');
     if (delay === undefined && !isAfter) return false;

@@ -25,6 +25,7 @@ import {
   type SnapshotData,
   snapshotOf,
 } from '../../../runtime/xstate/snapshots.js';
+import { assertNoEarlyInput } from '../messaging/creation.js';
 import { LOSSLESS } from '../messaging/messages.js';
 import { declaredWork } from './declared-work.js';
 
@@ -57,6 +58,8 @@ export interface Timer {
   readonly to: Address | undefined;
   /** False if the message must not create its member; see `Peer.$mayCreate`. */
   readonly mayCreate?: false;
+  /** The input of the member that the message may create; see `Peer.$input`. */
+  readonly input?: unknown;
   /** As in XState, only the latest timer with an id can be cancelled. */
   isCancellable: boolean;
   /** The id of the invoke that receives the event, instead of `to`. */
@@ -107,6 +110,8 @@ export interface ActorState {
   readonly version?: CodeVersion | undefined;
   /** See `initial-fields.ts`. Undefined in a record from before cluster version 7. */
   readonly fields?: string | undefined;
+  /** See `member-input.ts`. From cluster version 8. */
+  input?: Uint8Array | undefined;
 }
 
 export interface ActorRecord
@@ -154,11 +159,13 @@ export function encodeRecord(
 ): Uint8Array {
   const format = state.version?.isBinding ? BINDING_RECORD_VERSION : RECORD_VERSION;
   const problem = 'cannot store the state of a persistent actor';
+  const data = recordOf(state);
+  assertNoEarlyInput(data, cluster);
   for (const options of [STORING, SHORT_ERRORS]) {
     let record: Uint8Array;
     try {
       const body = encodeStructured(
-        recordOf(state),
+        data,
         forCluster(options, cluster),
         encodeInPool,
         onCopiedError,
@@ -216,7 +223,7 @@ export function stateOf(record: ActorRecord, snapshot: AnyMachineSnapshot): Acto
   const { timers, invokes, output, finishedMs, fields, version: name, isBinding = false } = record;
   const version = name !== undefined || isBinding ? { name, isBinding } : undefined;
   Object.assign(snapshot, { output });
-  return { snapshot, timers, invokes, finishedMs, version, fields };
+  return { snapshot, timers, invokes, finishedMs, version, fields, input: record.input };
 }
 
 /** Whether a log with this record belongs to a persistent actor, and not to a `defineActor`. */
@@ -245,6 +252,7 @@ function recordOf(state: ActorState): ActorRecord {
   if (finishedMs !== undefined) record.finishedMs = finishedMs;
   if (version?.name !== undefined) record.version = version.name;
   if (fields !== undefined) record.fields = fields;
+  if (state.input !== undefined) record.input = state.input;
   if (record.order.length + record.history.length > 0 && hasOverlap(snapshot))
     record.overlaps = true;
   return record;

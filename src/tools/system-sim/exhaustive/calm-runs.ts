@@ -11,7 +11,7 @@ import { RECOVERY, SETTLING_STEPS } from '../recovery.js';
 import type { Sampled } from './attempt.js';
 import { FAILED } from './check-results.js';
 import type { Message } from './links.js';
-import { type Input, type Local, START } from './local-steps.js';
+import { creationBy, type Input, type Local, START } from './local-steps.js';
 import type { MoveParts } from './moves.js';
 import type { Node, PendingInvoke } from './nodes.js';
 import { RowTable } from './row-table.js';
@@ -154,7 +154,7 @@ export class CalmRuns {
     const { isAbsent } = actor.local;
     if (actor.isDown) return true;
     if (isAbsent && (!message.mayCreate || roster.isFull(message.to, actors))) return true;
-    return (!isAbsent || this.#step(actor, START)) && this.#step(actor, message);
+    return (!isAbsent || this.#step(actor, creationBy(message))) && this.#step(actor, message);
   }
 
   #handle(task: Task): boolean {

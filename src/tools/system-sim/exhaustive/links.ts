@@ -16,6 +16,8 @@ export interface Message {
   readonly payload: Uint8Array;
   /** False if the message must not create its member. */
   readonly mayCreate: boolean;
+  /** See `Creation.input`. */
+  readonly input?: unknown;
 }
 
 type Messages = readonly Message[];

@@ -81,10 +81,12 @@ export interface Request {
   readonly kind: 'request';
   readonly id: number;
   readonly to: number;
-  readonly as: 'send' | 'ask';
+  readonly as: 'send' | 'ask' | 'create';
   /** The entry allows both calls, and this is the second. */
   readonly isAlternative: boolean;
   readonly mayCreate: boolean;
+  /** See `Creation.input`. */
+  readonly input: unknown;
   readonly sender: Address;
   readonly payload: Uint8Array;
   readonly times: number;
@@ -97,7 +99,12 @@ export type Input =
   | { readonly kind: 'timer'; readonly at: number }
   | { readonly kind: 'settle'; readonly at: number; readonly result: StubResult }
   /** A restart, in which these timers have missed their deadlines, or a member's creation. */
-  | { readonly kind: 'start'; readonly overdue: readonly number[] };
+  | {
+      readonly kind: 'start';
+      readonly overdue: readonly number[];
+      /** The message or the request that creates the member with an input of its own. */
+      readonly creator?: Message | Request;
+    };
 
 export interface StubResult {
   readonly kind: 'result';
@@ -127,6 +134,11 @@ const NO_COUNTS = { randomSteps: 0, idCount: 0, keyCount: 0 };
 const THROWN: Outcome = { ...NO_EFFECTS, key: '', local: undefined };
 
 export const START = { kind: 'start', overdue: [] } as const;
+
+/** The first step of the absent member that this message or request reaches. */
+export function creationBy(creator: Input): Input {
+  return 'input' in creator && creator.input !== undefined ? { ...START, creator } : START;
+}
 
 export class LocalSteps {
   readonly requests: readonly Request[];
@@ -162,7 +174,9 @@ export class LocalSteps {
     this.requests = requestsOf(attempt.system).flatMap((listed, id) => {
       const { address, event, times, mayCreate } = listed;
       const to = attempt.roster.numberOf(address);
-      const shared = { id, to, payload: encodeMessage('event', event), times, mayCreate };
+      const payload = encodeMessage('event', event, { ...listed, isStrict: false });
+      const { input } = decodeMessage(payload) as SystemMessage;
+      const shared = { id, to, payload, times, mayCreate, input };
       const calls = listed.as === undefined ? (['ask', 'send'] as const) : [listed.as];
       return calls.map((as, at): Request => {
         const sender = as === 'send' ? APPLICATION : `${APPLICATION}#${numberOfRequest(id)}`;
@@ -263,7 +277,8 @@ export class LocalSteps {
     if (input.kind === 'message' || input.kind === 'request') coverage.noteActivity();
     if (!isFresh) coverage.noteSnapshot(undefined, before.snapshot);
     const effects = this.#attempt.step(subject, () => {
-      return isFresh ? stepper.initial()[1] : this.#feed(actor, stepper, input);
+      if (!isFresh) return this.#feed(actor, stepper, input);
+      return stepper.initial(input.kind === 'start' ? input.creator?.input : undefined)[1];
     });
     const { timers, invokes } = stepper.state;
     const isSalted = this.#attempt.model.saltsRandom && this.#attempt.hasSampled;
@@ -338,6 +353,7 @@ export class LocalSteps {
         return step(withSender(event, names[input.from] as string));
       }
       case 'request': {
+        if (input.as === 'create') return [];
         const onRead = (): unknown => this.senderReaders.add(input.id);
         return step(withWatchedSender(eventOf(input.payload), input.sender, onRead));
       }
@@ -365,13 +381,13 @@ export class LocalSteps {
       const to = effect.type === 'send' ? roster.numberOf(effect.to) : -1;
       if (effect.type !== 'send' || to < 0) continue;
       const { payload } = effect;
-      const { event, mayCreate } = decodeMessage(payload) as SystemMessage;
-      const key = `${actor} ${to} ${mayCreate} ${this.#attempt.keyOf(event, 'a message')}`;
+      const { event, mayCreate, input } = decodeMessage(payload) as SystemMessage;
+      const key = `${actor} ${to} ${mayCreate} ${this.#attempt.keyOf([event, input], 'a message')}`;
       const create = (id: number): Message => {
         this.#attempt.hold(key);
         const link = rules.link(actor, to);
         const linkKind = linkKindOf(link, model);
-        return { kind: 'message', id, from: actor, to, link, linkKind, payload, mayCreate };
+        return { kind: 'message', id, from: actor, to, link, linkKind, payload, mayCreate, input };
       };
       sends.push(this.#messages.of(key, create));
     }
@@ -413,10 +429,10 @@ export class LocalSteps {
 
   #keyOf(actor: number, { snapshot, timers, invokes }: StepperState): string {
     const pending = Array.from(timers.values(), (timer) => {
-      const { event, id, to, invoke, isCancellable, mayCreate = true } = timer;
+      const { event, id, to, invoke, isCancellable, mayCreate = true, input } = timer;
       // Each delay of a state has one constant event.
       const isAfter = id === event.type && id.startsWith('xstate.after.');
-      return [isAfter || event, id, to, invoke, isCancellable, mayCreate];
+      return [isAfter || event, id, to, invoke, isCancellable, mayCreate, input];
     });
     const data = [dataOf(snapshot), pending, [...invokes.keys()]];
     return `${actor}${this.#attempt.keyOf(data, `the state of '${this.#attempt.names[actor]}'`)}`;
@@ -429,7 +445,9 @@ export class LocalSteps {
     const copy = <T>(data: T): T => (changesInPlace ? copyData(data, copies) : data);
     const timerCopies = new Map<string, Timer>();
     // The stepper itself changes its timers.
-    for (const [name, it] of timers) timerCopies.set(name, { ...it, event: copy(it.event) });
+    for (const [name, it] of timers) {
+      timerCopies.set(name, { ...it, event: copy(it.event), input: copy(it.input) });
+    }
     return {
       snapshot: changesInPlace ? { ...snapshot, context: copy(snapshot.context) } : snapshot,
       timers: timerCopies,
@@ -455,7 +473,8 @@ export function isAttemptTimeout({ state }: Local, at: number): boolean {
 function keyOfInput(input: Input): string | number {
   if (input.kind === 'message') return input.id;
   if (input.kind === 'request') return `${input.as} ${input.id}`;
-  if (input.kind === 'start') return `start ${input.overdue}`;
+  if (input.kind === 'start')
+    return `start ${input.overdue} ${input.creator ? keyOfInput(input.creator) : ''}`;
   return input.kind === 'timer' ? -1 - input.at : `settle ${input.at} ${input.result.id}`;
 }
 

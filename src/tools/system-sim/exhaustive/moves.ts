@@ -6,6 +6,7 @@ import type { CheckResults, Job, StubRun } from './check-results.js';
 import { arrivalsIn, type Message, SET } from './links.js';
 import {
   changesNothing,
+  creationBy,
   type Input,
   isAttemptTimeout,
   type Local,
@@ -326,7 +327,7 @@ export class Moves {
     const { attempt, steps, nodes } = this.#parts;
     const { actor } = before.local;
     const { mayRestart, mayStayDown } = attempt.rules.actor(actor);
-    for (const creation of steps.take(before.local, START)) {
+    for (const creation of steps.take(before.local, creationBy(input))) {
       const { local, sends } = creation.result;
       const created = local && nodes.afterStep(before, creation);
       const alone = this.#stepMoves({ actor, action, creation }, undefined, created);
@@ -335,6 +336,7 @@ export class Moves {
         continue;
       }
       yield* this.#take(created, input, action, creation);
+      if (input.kind === 'request' && input.as === 'create') continue;
       // Without `persist`, the first step's messages leave at once, and a crash can end the turn.
       if (sends.length === 0 || attempt.specs[actor]?.persist || !(mayRestart || mayStayDown))
         continue;

@@ -183,8 +183,9 @@ class Replay {
     else if (kind !== 'first' && kind !== 'key') this.#crash(actor, kind);
   }
 
-  #request(actor: HeldActor, instance: Address, position: number, as: 'send' | 'ask'): void {
+  #request(actor: HeldActor, instance: Address, position: number, call: 'send' | 'ask'): void {
     const request = this.#requests[position];
+    const as = request?.as === 'create' ? 'create' : call;
     if (request?.address !== instance || (request.as ?? as) !== as || request.times-- <= 0) {
       this.#refuse('misfit', `'requests' do not allow this request to ${instance}`);
     } else if (!this.#sim.actor(actor.name).isAlive)

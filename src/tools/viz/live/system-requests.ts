@@ -10,6 +10,7 @@ import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 import { assertEvent } from '../../../services/system/messaging/messages.js';
 import type { ListedRequest } from '../../../services/system/requests.js';
+import { decodeInput, encodeInput } from '../../../services/system/storage/member-input.js';
 
 export type SystemRequest =
   /** `fields` is JSON text. `key` selects the member if the actor is a family. */
@@ -93,14 +94,47 @@ export interface Example {
 
 export function examplesOf(requests: readonly ListedRequest[]): Example[] {
   const examples = new Map<string, Example & { keys: string[] }>();
-  for (const { name: actor, key, event: whole } of requests) {
-    const { type: event, ...rest } = whole;
+  for (const request of requests) {
+    const { name: actor, key } = request;
+    const { type: event, ...rest } = shownEventOf(request);
     const fields = Object(readableCopy(rest));
     const id = JSON.stringify([actor, event, fields]);
     const { keys } = getOrAdd(examples, id, () => ({ actor, keys: [], event, fields }));
     if (key !== undefined && !keys.includes(key)) keys.push(key);
   }
   return [...examples.values()];
+}
+
+/** The visualizer offers a listed `create` call as an event of this type, with an `input`. */
+export const CREATE_TYPE = 'conclave.create';
+
+export function shownEventOf({ as, event, input }: ListedRequest): AnyEventObject {
+  return as === 'create' ? { type: CREATE_TYPE, ...(input !== undefined && { input }) } : event;
+}
+
+/** An input that `requests` lists for a family. It is encoded, to pass between processes. */
+export interface ListedInput {
+  readonly family: string;
+  readonly type: string;
+  readonly bytes: Uint8Array;
+}
+
+export function inputsOf(requests: readonly ListedRequest[]): ListedInput[] {
+  return requests.flatMap((it) => {
+    const bytes = encodeInput(it.input);
+    return bytes === undefined ? [] : { family: it.name, type: shownEventOf(it).type, bytes };
+  });
+}
+
+/** The input of a member that the user's event creates: the event's own, or the family's first. */
+export function inputFor(
+  inputs: readonly ListedInput[],
+  family: string,
+  event: AnyEventObject,
+): unknown {
+  if (event.type === CREATE_TYPE) return event['input'];
+  const listed = inputs.filter((it) => it.family === family);
+  return decodeInput((listed.find(({ type }) => type === event.type) ?? listed[0])?.bytes);
 }
 
 /** Even if each character needs an escape, the request stays below `MESSAGE_BYTES_MAX`. */

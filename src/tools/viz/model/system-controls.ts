@@ -15,7 +15,7 @@ import type { Endpoint, Simulation } from '../../sim/simulation.js';
 import { simulatedNames } from '../../system-sim/families.js';
 import { isIdle } from '../../system-sim/recovery.js';
 import type { SystemScenarioRun } from '../../system-sim/scenario.js';
-import { eventOf } from '../live/system-requests.js';
+import { CREATE_TYPE, eventOf, inputFor, inputsOf, shownEventOf } from '../live/system-requests.js';
 import { type Question, UserChoices } from './user-choices.js';
 
 export interface CheckState {
@@ -135,11 +135,11 @@ class SimulatedRequests {
     let message: ReturnType<typeof outgoing>;
     try {
       const to = names.families.has(name) ? memberAddress(name, String(request['key'])) : name;
-      message = outgoing(
-        names,
-        { from: APPLICATION, to },
-        encodeMessage('event', request.type === 'send' ? eventOf(request) : this.#listed(request)),
-      );
+      const event = request.type === 'send' ? eventOf(request) : this.#listed(request);
+      const input = inputFor(inputsOf(requestsOf(this.#system)), name, event);
+      const kind = event.type === CREATE_TYPE && to !== name ? 'create' : 'event';
+      const body = encodeMessage(kind, event, { isStrict: false, mayCreate: true, input });
+      message = outgoing(names, { from: APPLICATION, to }, body);
     } catch (cause) {
       throw new RangeError(messageOf(cause), { cause });
     }
@@ -150,10 +150,10 @@ class SimulatedRequests {
   /** The event itself is not in the request, because JSON may not be able to hold its fields. */
   #listed({ actor, event: type }: ScenarioRequest): AnyEventObject {
     const found = requestsOf(this.#system).find(
-      (it) => it.name === actor && it.event.type === type,
+      (it) => it.name === actor && shownEventOf(it).type === type,
     );
     if (found === undefined) throw new RangeError(`'requests' has no '${type}' for ${actor}`);
-    return found.event;
+    return shownEventOf(found);
   }
 
   #fireTimer(name: string): void {

@@ -76,9 +76,10 @@ export function eventTypeOf({ payload }: Flight): string {
   return (payload && labelOf(payload)) ?? 'message';
 }
 
-/** True for the reply with which an actor acknowledges a `send`. No machine sends or gets it. */
+/** True for the reply with which an actor acknowledges a `send` or a `create`. */
 export function isAcknowledgement({ payload, rpc }: Flight): boolean {
-  return rpc === 'reply' && payload !== undefined && decodeMessage(payload)?.kind === 'handled';
+  const kind = rpc === 'reply' && payload !== undefined && decodeMessage(payload)?.kind;
+  return kind === 'handled' || kind === 'exists';
 }
 
 export function eventFieldsOf({ payload }: Flight): Field[] {

@@ -1,7 +1,7 @@
 /** The dialog in which the user writes an event for an actor or a member. */
 import { messageOf } from '../../../runtime/support/errors.js';
 import { APPLICATION, KEY_LENGTH_MAX } from '../../../services/system/messaging/addresses.js';
-import { type Example, eventOf, type SystemRequest } from '../live/system-requests.js';
+import { CREATE_TYPE, type Example, eventOf, type SystemRequest } from '../live/system-requests.js';
 import { isSendable, matchesEvent, statesOfChart } from '../model/chart-events.js';
 import { keyThatHandles } from '../model/receivers.js';
 import { abbreviate } from '../model/system-text.js';
@@ -94,7 +94,9 @@ class SendForm {
   /** The events that any state handles. Without a chart, the user must write the type. */
   get #types(): string[] {
     if (this.#app.player.recording.chartOf(this.#actor) === undefined) return ['*'];
-    return [...new Set(this.#transitions.map(({ event }) => event).filter(isSendable))];
+    const creations = this.#listed.filter(({ event }) => event === CREATE_TYPE);
+    const types = [...creations, ...this.#transitions].map(({ event }) => event);
+    return [...new Set(types.filter(isSendable))];
   }
 
   get #listed(): Example[] {
