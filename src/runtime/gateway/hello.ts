@@ -153,7 +153,8 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
   if (!peers.has(server)) {
     // This says nothing about the caller. A removed server learns of its removal from the layout.
     const cause = 'it may be starting, or unable to store the newest layout, so see its log';
-    return `it does not list '${server}' as a member: ${cause}; in a program, add it to 'peers'`;
+    const remedy = "if it has the option 'peers', add this server there";
+    return `it does not list '${server}' as a member: ${cause}; ${remedy}`;
   }
   return diskMismatch(hello, peers);
 }

@@ -3,11 +3,12 @@ import { SWITCHING } from '../../runtime/gateway/hello.js';
 import type { ServerEvent } from '../../runtime/host/system-options.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 
-/** A server that has never been connected may be starting for this long without a warning. */
+/** A server may be starting for this long without a warning. */
 const STARTUP_MS = 5_000;
-/** The reasons that occur while a healthy server starts. Any other reason is a warning at once. */
-const STARTING =
-  /connection refused|closed the connection|still bootstrapping|not confirmed|does not list/;
+/** The refusals of a healthy server that is starting or restarting. */
+const BOOTING = /still bootstrapping|not confirmed|does not list/;
+/** The other reasons that occur before a server's first start. Any other is a warning at once. */
+const NOT_LISTENING = /connection refused|closed the connection/;
 /** The reasons that occur when a server's process has ended. */
 const GONE = /connection refused|closed the connection|ECONNRESET|EPIPE/;
 
@@ -22,6 +23,8 @@ export class ConnectionLog {
   readonly #starting = new Map<string, { message: string; readonly timer: NodeJS.Timeout }>();
   /** For each server in an outage, the kind of failure that the last warning reported. */
   readonly #warned = new Map<string, string>();
+  /** The servers that have announced a planned stop, and have not connected since. */
+  readonly #stopping = new Set<string>();
   #isClosed = false;
 
   constructor(log: Log, startupMs = STARTUP_MS) {
@@ -29,15 +32,22 @@ export class ConnectionLog {
     this.#startupMs = startupMs;
   }
 
-  report({ server, isConnected, reason }: ServerEvent): void {
+  expectStop(server: string): void {
+    this.#stopping.add(server);
+  }
+
+  report({ server, isConnected, reason = '' }: ServerEvent): void {
     const message = `cannot be reached: ${reason}`;
+    const isStarting =
+      BOOTING.test(reason) || (!this.#started.has(server) && NOT_LISTENING.test(reason));
     if (isConnected) {
+      this.#stopping.delete(server);
       this.#endStartup(server);
       // The end of an outage is logged at the same level as its start.
       this.#log(server, 'is connected', this.#warned.delete(server) ? 'warn' : 'info', true);
     } else if (reason === SWITCHING) {
       this.#log(server, message, 'info', false);
-    } else if (this.#started.has(server) || !STARTING.test(reason ?? '')) {
+    } else if (!isStarting) {
       this.#warn(server, message);
     } else {
       if (this.#isClosed) return;
@@ -59,7 +69,8 @@ export class ConnectionLog {
     const kind = GONE.test(message) ? 'gone' : message;
     if (this.#warned.get(server) === kind) return;
     this.#warned.set(server, kind);
-    this.#log(server, message, 'warn', false);
+    const isPlanned = kind === 'gone' && this.#stopping.delete(server);
+    this.#log(server, isPlanned ? 'has stopped in a planned shutdown' : message, 'warn', false);
   }
 
   #endStartup(server: string): void {

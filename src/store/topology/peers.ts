@@ -62,6 +62,9 @@ const NO_ADDRESS = 'the servers in --join have not confirmed its address: start 
 const LEADERLESS = 'leaderless';
 /** The type of the question for a server's `TakeoverLimits`. */
 const TAKEOVER_LIMITS = 'takeoverLimits';
+/** The type of the question that announces a planned stop, and the longest wait for its answers. */
+const STOPPING = 'stopping';
+const STOPPING_MS = 500;
 const SPREAD_LEADERS_MS = 1_000;
 const PROBE_MS = 100;
 /** Members at known addresses usually connect within this time, and then need not be asked. */
@@ -332,6 +335,7 @@ export class Peers {
   /** Transfers this server's leaderships to other servers, so that a stop interrupts no client. */
   async handOver(): Promise<void> {
     if (this.#lifecycle.conflict !== undefined) return;
+    const announced = Promise.allSettled(this.#askConnected(STOPPING, STOPPING_MS));
     await this.#takingOver;
     const { replicas } = this.#store;
     const { isHere } = replicas.layout;
@@ -353,6 +357,7 @@ export class Peers {
     // Each leader then selects a quorum without this server, before its replicas stop.
     for (const node of data.flat().filter(isHere)) replicas.system.suspect(node, 0);
     await stepDown(controller).catch(() => {});
+    await announced;
   }
 
   /** See `ReplicasOptions.forward`. */
@@ -481,10 +486,11 @@ export class Peers {
   }
 
   /** A server that is bootstrapping, or has another cluster id, answers with its introduction. */
-  #askConnected<Answer>(type: string): readonly Promise<Partial<Answer>>[] {
-    const { cluster, certificates } = this.#member;
-    const addresses = [...this.#connected].flatMap((name) => this.#dialled.get(name) ?? []);
-    return addresses.map((it) => askPeer(certificates, it, { type, cluster }) as Promise<Answer>);
+  #askConnected<Answer>(type: string, timeoutMs?: number): readonly Promise<Partial<Answer>>[] {
+    const { cluster, certificates, name } = this.#member;
+    const question = { type, cluster, name };
+    const addresses = [...this.#connected].flatMap((it) => this.#dialled.get(it) ?? []);
+    return addresses.map((it) => askPeer(certificates, it, question, timeoutMs) as Promise<Answer>);
   }
 
   async #askForLeaderless(): Promise<readonly (readonly GroupId[] | undefined)[]> {
@@ -570,6 +576,11 @@ export class Peers {
     }
     if (question['type'] === TAKEOVER_LIMITS && question['cluster'] === cluster) {
       return this.#balancer.limits;
+    }
+    if (question['type'] === STOPPING && question['cluster'] === cluster) {
+      const server = String(question['name']);
+      if (this.#dialled.has(server)) this.#log.expectStop(server);
+      return {};
     }
     if (question['type'] === LOCATE) return this.#watch.answer(question);
     if (question['type'] === 'replica') return this.#perform(question);

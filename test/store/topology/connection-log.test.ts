@@ -28,6 +28,27 @@ test('connection log: an outage causes one warning, until its cause changes', as
   t.same(levelsOf(up, refused, up, refused), ['info', 'warn', 'warn', 'warn']);
 });
 
+test('connection log: a planned restart is no crash, and gives no advice', async (t) => {
+  const warnings: string[] = [];
+  const log = new ConnectionLog((_, message, level) => level === 'warn' && warnings.push(message));
+  const closed = down('it closed the connection; it may have stopped or crashed');
+  const restart = [closed, refused, bootstrapping, down("it does not list 'a' as a member"), up];
+  log.report(up);
+  log.expectStop('b');
+  for (const event of [...restart, ...restart]) log.report(event);
+  log.close();
+  t.match(warnings, [/^has stopped in a planned/, 'is connected', /crashed$/, 'is connected']);
+});
+
+test('connection log: a restarted server that keeps refusing causes a warning', async (t) => {
+  const warning = await new Promise((resolve) => {
+    const log = new ConnectionLog((_, message, level) => level === 'warn' && resolve(message), 1);
+    log.report(up);
+    log.report(bootstrapping);
+  });
+  t.match(warning, /still bootstrapping/);
+});
+
 test('connection log: a server that does not start causes a warning', async (t) => {
   const warning = await new Promise((resolve) => {
     const log = new ConnectionLog((_, message, level) => level === 'warn' && resolve(message), 1);
