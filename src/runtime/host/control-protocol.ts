@@ -202,6 +202,11 @@ export const REPAIR_PROGRESS = 2;
 export const FLAG_WORDS = 4;
 /** The `event` of the warning that a message has become a dead letter. */
 export const DEAD_LETTER_EVENT = 'dead_letter';
+
+/** Whether a `step_failed` event needs no line of its own, because its dead letter gets one. */
+export function isPrintedAsLetter(fields: Readonly<Record<string, unknown>> | undefined): boolean {
+  return fields?.['isDeadLetter'] === true && fields['count'] === undefined;
+}
 /** The `event` of the warning that an actor or a member in a final state has ignored a message. */
 export const IGNORED_MESSAGE_EVENT = 'message_ignored';
 /** The `event` of the warning that one end of a reliable link has older data than before. */

@@ -5,6 +5,7 @@ import {
   DEAD_LETTER_EVENT,
   DRAIN_TIMEOUT_EVENT,
   IGNORED_MESSAGE_EVENT,
+  isPrintedAsLetter,
   LATE_CALL_EVENT,
   LINK_GAP_EVENT,
   MISSING_FIELDS_EVENT,
@@ -40,7 +41,7 @@ export class FailurePrinter {
 
   onEvent(event: SystemEvent): void {
     if (event.type === 'log') {
-      if (!PRINTED_EVENTS.includes(event.event ?? '')) return;
+      if (!PRINTED_EVENTS.includes(event.event ?? '') || isPrintedAsLetter(event.fields)) return;
       const { actor, message, fields } = event;
       const failure = fields?.['error'];
       const details = failure ? `\n${inspect(failureError(failure as Failure))}` : '';

@@ -32,6 +32,7 @@ import {
 } from './host.js';
 import type { InstanceDriver, LateEvent, MachineInstance, StepFailure } from './instance.js';
 import type { StoredLetter } from './links/dead-letters.js';
+import type { LetterQuery } from './links/letter-index.js';
 import type { LinkDriver, LinkHost } from './links/link-host.js';
 import { Links } from './links/links.js';
 import { outgoing, splitKeyAddress } from './messaging/addresses.js';
@@ -190,9 +191,9 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     this.post('release', '', () => this.outbox.synced());
   }
 
-  listLetters(answer: (letters: readonly StoredLetter[]) => void): void {
+  listLetters(answer: (letters: readonly StoredLetter[]) => void, query?: LetterQuery): void {
     this.post('letters', '', () => {
-      const letters = this.links?.letters.list() ?? [];
+      const letters = this.links?.letters.list(query) ?? [];
       this.outbox.whenStored(() => answer(letters));
     });
   }

@@ -9,6 +9,7 @@ import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { ReplyReceipts } from './calls/unconfirmed-replies.js';
 import type { MemberTimers } from './families/member-timers.js';
 import type { StoredLetter } from './links/dead-letters.js';
+import type { LetterQuery } from './links/letter-index.js';
 import type { LinkHost } from './links/link-host.js';
 import type { Delivery } from './messaging/delivery.js';
 import type { Step, StepperHost } from './stepping/stepper.js';
@@ -78,7 +79,7 @@ export interface ActorQueries {
   /** Returns the records of this moment, and holds back all effects of steps until `release`. */
   capture(): Iterator<LogRecord>;
   release(): void;
-  listLetters(answer: (letters: readonly StoredLetter[]) => void): void;
+  listLetters(answer: (letters: readonly StoredLetter[]) => void, query?: LetterQuery): void;
   /** Retries or discards a dead letter. Passes the error if the letter stays, or does not exist. */
   repairLetter(action: 'retry' | 'discard', number: number, answer: (error?: Error) => void): void;
   /** Called when another named actor or partition has restarted. */
@@ -135,7 +136,12 @@ export interface MachineHost extends StepperHost {
   /** Receives the payload of an emitted event. */
   emit(name: Address, payload: Uint8Array): void;
   /** Reports an exception that does not end the router's actor. */
-  reportException(name: Address, message: string, error: unknown): void;
+  reportException(
+    name: Address,
+    message: string,
+    error: unknown,
+    fate?: { isDeadLetter: boolean },
+  ): void;
   /** Reports an event that did not reach a member or an invoke. `cause` is a member's refusal. */
   reportDrop(message: string, cause?: Error): void;
   /** Reports a message that has reached an actor or a member in its final state. */

@@ -33,6 +33,8 @@ export type {
   ClusterOptions,
   DeadLetter,
   DeadLetterCalls,
+  DeadLetterFilter,
+  DeadLetterRepairs,
   FamilyRef,
   ListedMember,
   MachineRef,

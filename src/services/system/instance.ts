@@ -284,8 +284,9 @@ export class MachineInstance {
       return failure;
     }
     const threw = `the event '${type}'${delivery ? ` from '${delivery.from}'` : ''} threw`;
-    const fate = delivery?.linkFlags === undefined ? 'is dropped' : 'is a dead letter';
-    driver.host.reportException(this.name, `${threw}, and ${fate}`, error);
+    const isDeadLetter = delivery?.linkFlags !== undefined;
+    const fate = isDeadLetter ? 'is a dead letter' : 'is dropped';
+    driver.host.reportException(this.name, `${threw}, and ${fate}`, error, { isDeadLetter });
     if (driver.spec.persist) this.#undoChangesInPlace();
     return failure;
   }

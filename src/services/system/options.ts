@@ -174,6 +174,36 @@ export interface DeadLetter {
   /** Why the message became a dead letter. If its step threw, `cause` is the exception. */
   readonly error: Error;
   readonly createdAt: Date;
+  /** Pass it in a filter to continue after this letter, even if the letter is gone by then. */
+  readonly cursor: string;
+}
+
+/**
+ * Selects dead letters, oldest first.
+ *
+ * @example
+ * const filter: DeadLetterFilter = { receiver: 'order', limit: 50 };
+ */
+export interface DeadLetterFilter {
+  /** The name of an actor, the address of a member, or the name of a family for all its members. */
+  readonly receiver?: string | undefined;
+  /** The most letters to select; default: no limit. */
+  readonly limit?: number | undefined;
+  /** Continues after the letter that had this `cursor`. */
+  readonly cursor?: string | undefined;
+}
+
+/**
+ * The result of a `retry` or a `discard` with a filter.
+ *
+ * @example
+ * const isComplete = ({ failed }: DeadLetterRepairs) => failed.length === 0;
+ */
+export interface DeadLetterRepairs {
+  /** The number of letters that were retried or discarded, and so deleted. */
+  readonly succeeded: number;
+  /** The other letters, each with the error that a call with its id would have rejected with. */
+  readonly failed: readonly { readonly id: string; readonly error: Error }[];
 }
 
 /**
@@ -186,12 +216,16 @@ export interface DeadLetter {
  */
 export interface DeadLetterCalls {
   /** Lists the letters, oldest first. */
-  list(options?: CallOptions): Promise<DeadLetter[]>;
+  list(options?: DeadLetterFilter & CallOptions): Promise<DeadLetter[]>;
+  /** Retries the letters that `list` would give now. Refuses an empty filter or undefined field. */
+  retry(filter: DeadLetterFilter, options?: CallOptions): Promise<DeadLetterRepairs>;
   /**
    * Passes the event to its receiver again, out of order, and deletes the letter. Rejects, and
    * keeps the letter, if the step throws again, or the receiver has finished or is gone.
    */
   retry(id: string, options?: CallOptions): Promise<void>;
+  /** Deletes the letters that `list` would give now. Refuses an empty filter or undefined field. */
+  discard(filter: DeadLetterFilter, options?: CallOptions): Promise<DeadLetterRepairs>;
   /** Deletes the letter. Rejects with `NOT_FOUND` if it does not exist. */
   discard(id: string, options?: CallOptions): Promise<void>;
 }

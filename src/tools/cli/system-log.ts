@@ -3,6 +3,8 @@
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { isInside } from '../../runtime/chart-model/paths.js';
 import {
+  DEAD_LETTER_EVENT,
+  isPrintedAsLetter,
   type LogLine,
   MODULE_LOADED_EVENT,
   STEP_FAILED_EVENT,
@@ -148,8 +150,12 @@ export class SystemLog {
       const { name, error, isFinal } = fields as { name: string; error: Failure; isFinal?: true };
       if (isFinal) this.#failed.add(name);
       this.#report({ type: 'crash', actor: name, message: error.message });
+      if (isPrintedAsLetter(fields)) return;
       this.#warnOfException(actor, name === actor ? `${actor}: ${message}` : message, error.stack);
-    } else if (event === UNHANDLED_REJECTION_EVENT) {
+    } else if (
+      event === UNHANDLED_REJECTION_EVENT ||
+      (event === DEAD_LETTER_EVENT && fields['error'])
+    ) {
       this.#warnOfException(actor, `${actor}: ${message}`, (fields['error'] as Failure).stack);
     } else {
       const isProblem = level === 'warn' || level === 'error';

@@ -250,7 +250,7 @@ export class SimulatedSystem {
         if (this.#recovering.delete(name)) this.#check();
       },
       emit: (name, payload) => this.linearizability?.onEmit(name, payload),
-      reportException: (...report) => this.#reportException(...report),
+      reportException: (name, problem, error) => this.#reportException(name, problem, error),
       // The exception has already failed the run.
       publishFailure: () => {},
       reportDrop: (message, cause) => this.#reportDrop(context.name, message, cause),

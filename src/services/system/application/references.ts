@@ -62,6 +62,9 @@ import type { ActorInspection } from './inspection.js';
 import type { SnapshotReader } from './snapshot-reader.js';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
+const IGNORED_ASK =
+  '. The machine may have ignored the event, for example because the call has created a removed ' +
+  "member afresh. Pass 'strict: true' or 'create: false' to make such a call reject at once";
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
 const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0, idempotencyKey: 0 };
 const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, status: 0, limit: 0, cursor: 0 };
@@ -295,13 +298,19 @@ export class References {
       const named = message
         .replace("'custom'", () => `'${event.type}'`)
         .replace(`'${to}'`, () => `'${name}'`);
-      throw withReason(new ConclaveError(code, named, cause ? { cause } : {}), 'unanswered');
+      const why = code === 'TIMEOUT' && !cause ? this.#timeoutText(driver, method, wanted) : '';
+      throw withReason(new ConclaveError(code, named + why, cause ? { cause } : {}), 'unanswered');
     } finally {
       if (number > 0) this.caller.end(driver, number);
     }
     const reply = checkedReply(decodeMessage(envelope.payload), name, event, call);
     const from = senderAddress(envelope, routeOf(envelope.payload));
     return withSender(reply, serverOf(from) === '' ? from + suffix : from);
+  }
+
+  #timeoutText(driver: Address, method: string, { isStrict }: MessageOptions): string {
+    const outage = this.#placements.get(driver)?.reader.outageText();
+    return outage || (method === 'ask' && !isStrict ? IGNORED_ASK : '');
   }
 
   /** The thread may know before the main thread that the supervisor has given up. */

@@ -18,6 +18,7 @@ import {
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import type { MemberFilter, MemberStatus } from '../host.js';
 import type { StoredLetter } from '../links/dead-letters.js';
+import type { LetterQuery } from '../links/letter-index.js';
 import type { CallOptions, MachineRef } from '../options.js';
 import { type ActorState, decodeRecord } from '../storage/records.js';
 import type { Answer, Question, ReportedState } from '../threads/feed.js';
@@ -59,6 +60,11 @@ export abstract class SnapshotReader {
 
   /** The asker may be called at once. Returns a function that withdraws the question. */
   abstract ask(question: Question, asker: Asker): () => void;
+
+  /** The end of a timeout's message, if the reader knows why the actor cannot answer. */
+  outageText(): string {
+    return '';
+  }
 
   subscribe(name: Address, subscriber: Parameters<MachineRef['subscribe']>[0]): Subscription {
     const observer = typeof subscriber === 'function' ? { next: subscriber } : subscriber;
@@ -138,9 +144,9 @@ export abstract class SnapshotReader {
     });
   }
 
-  letters(options: Required<CallOptions>): Promise<readonly StoredLetter[]> {
+  letters(query: LetterQuery, options: Required<CallOptions>): Promise<readonly StoredLetter[]> {
     const what = 'the list of dead letters';
-    return this.query(what, { type: 'letters' }, options, (answer, resolve) => {
+    return this.query(what, { type: 'letters', query }, options, (answer, resolve) => {
       if (answer.type === 'letters') resolve(answer.letters);
     });
   }
@@ -181,7 +187,8 @@ export abstract class SnapshotReader {
         };
       const fail = settler(reject);
       const abort = (): void => fail(interrupted(`${what} was aborted`, signal));
-      const expire = (): void => fail(new ConclaveError('TIMEOUT', `${what} timed out`));
+      const expire = (): void =>
+        fail(new ConclaveError('TIMEOUT', `${what} timed out${this.outageText()}`));
       const cancelTimer = this.#clock.setTimer(timeoutMs, expire);
       const ignoreSignal = onAbort(signal, abort);
       const answer = (it: Answer): void => {

@@ -25,7 +25,7 @@ import { ClusterServer } from './server.js';
 import { StartRule } from './start-rule.js';
 import { StorePorts } from './store-ports.js';
 import { checkRows, writeBackup } from './stored-rows.js';
-import type { TableRows, TableState } from './table/protocol.js';
+import type { TableProgress, TableRows, TableState } from './table/protocol.js';
 import { type ModuleParts, ThreadDrivers } from './thread-drivers.js';
 
 const POLL_MS = 10;
@@ -168,8 +168,10 @@ export class ClusterSystem {
     const { warn, lifecycle } = this.#store.replicas;
     const { version } = this.#parts;
     if (event.type === 'activated') {
-      const message = `runs the actors of version ${version}`;
-      warn('system', message, 'info', { event: 'system_activated', fields: { version } });
+      const before = this.#server?.beforeClaim as TableProgress;
+      const logged = { event: 'system_activated', level: 'info', fields: { version } } as const;
+      // An application gets only warnings. The first start of a cluster is no news to it.
+      warn('system', activationText(before, version), before.version ? 'warn' : 'info', logged);
     } else if ('error' in event) {
       const isRepeated = this.#failure?.message === event.error.message;
       this.#failure = event.error;
@@ -287,6 +289,17 @@ export class ClusterSystem {
       cancel();
     });
   }
+}
+
+/** Says whether a takeover is a failover, a handover or a deploy. */
+function activationText(before: TableProgress, version: string): string {
+  const text = `this server now runs the actors of version ${version}`;
+  if (before.version === null) return text;
+  const { holder } = before;
+  const cause = holder === null ? 'a handover' : `a failover from the server ${holder}`;
+  const deploy =
+    before.version === version ? '' : `. This deploy replaces version ${before.version}`;
+  return `${text}, after ${cause}${deploy}`;
 }
 
 /** Resolves with false if the condition has not held in time. */

@@ -97,6 +97,8 @@ export interface ServerIdentity {
 export class ClusterServer {
   readonly link: ActiveLink;
   readonly version: string;
+  /** The table as it was before this server's last claim. */
+  beforeClaim: TableProgress | undefined;
   readonly #ports: ServerPorts;
   readonly #name: string;
   readonly #stepper = createStepper(serverMachine);
@@ -357,6 +359,7 @@ export class ClusterServer {
   #claim(vacancy: Vacancy): void {
     const { loop, table } = this.#ports;
     const { epoch, version, sequence } = this.#table;
+    this.beforeClaim = this.#table;
     // An isolated server sees no commits. Its claim must fail if it arrives after the partition.
     const expected = { epoch, version, ...(vacancy === 'stalled' && { sequence }) };
     const claim = randomId(loop);

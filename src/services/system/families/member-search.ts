@@ -20,20 +20,24 @@ export function filterOf(
 ): MemberFilter | undefined {
   // The first page of a loop has `cursor: undefined`, and needs the same items as the others.
   if (!['state', 'status', 'limit', 'cursor'].some((name) => name in options)) return undefined;
-  const { state, status, limit, cursor } = options;
+  const { state, status, cursor } = options;
   if (state !== undefined) checkState(family, machine, state);
   if (status !== undefined && !MEMBER_STATUSES.includes(status)) {
     throw usage(`status must be one of ${MEMBER_STATUSES.join(', ')}, not ${String(status)}`);
   }
-  if (limit !== undefined && limit !== Infinity && !(Number.isInteger(limit) && limit >= 0)) {
-    throw usage(`limit must be a whole number from 0, not ${String(limit)}`);
-  }
+  const limit = checkedLimit(options.limit);
   const last = typeof cursor === 'string' ? memberOf(cursor) : undefined;
   if (cursor !== undefined && last?.family !== family) {
     const remedy = "pass the 'cursor' of a listed member, or omit it";
     throw usage(`the cursor is not valid for the family '${family}'; ${remedy}`);
   }
-  return { state, status, limit: limit ?? Infinity, after: last?.key };
+  return { state, status, limit, after: last?.key };
+}
+
+/** Throws `USAGE` unless the value is the size of a page. */
+export function checkedLimit(limit = Infinity): number {
+  if (limit === Infinity || (Number.isInteger(limit) && limit >= 0)) return limit;
+  throw usage(`limit must be a whole number from 0, not ${String(limit)}`);
 }
 
 /** A misspelled state would otherwise give an empty list. */

@@ -429,7 +429,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
   }
 
-  #create({ to: name, event, mayCreate, input, caller }: Delivery): MachineInstance | Rejection {
+  #create(delivery: Delivery): MachineInstance | Rejection {
+    const { to: name, event, mayCreate, input, caller, linkFlags } = delivery;
     const { membersMax = MEMBERS_MAX } = this.spec;
     const absent = (code: ErrorCode, problem: string): Rejection => {
       return { reason: 'absent', error: new ConclaveError(code, problem) };
@@ -453,7 +454,13 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       return member;
     }
     this.host.removeMember();
-    this.host.reportException(name, 'the first step threw, so the member does not exist', cause);
+    const fate = { isDeadLetter: linkFlags !== undefined };
+    this.host.reportException(
+      name,
+      'the first step threw, so the member does not exist',
+      cause,
+      fate,
+    );
     const problem = `the event '${event.type}' threw while it created '${name}'`;
     const error = new ConclaveError('STEP_FAILED', `${problem}: ${cause.message}`, { cause });
     return { reason: 'absent', error, isReported: true };

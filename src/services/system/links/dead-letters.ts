@@ -16,6 +16,7 @@ import {
   rowsOf,
 } from '../storage/link-rows.js';
 import type { Row } from '../storage/rows.js';
+import { LetterIndex, type LetterQuery } from './letter-index.js';
 import type { LinkDriver } from './link-host.js';
 
 /** A letter keeps this much of each text in its error, so that it fits into a record. */
@@ -31,6 +32,8 @@ export class DeadLetters {
   readonly #letters = new Map<number, Uint8Array>();
   /** It starts at the time, so that the id of a discarded letter is not used again. */
   #lastNumber: number;
+  /** The index for the receiver of the last query. */
+  #index: LetterIndex | undefined;
 
   constructor(driver: LinkDriver, rows: readonly Row[]) {
     this.#driver = driver;
@@ -42,8 +45,15 @@ export class DeadLetters {
     return this.#letters.size;
   }
 
-  list(): StoredLetter[] {
-    return [...this.#letters];
+  list(query?: LetterQuery): StoredLetter[] {
+    if (query === undefined) return [...this.#letters];
+    const { receiver, after, limit } = query;
+    if (this.#index === undefined || this.#index.receiver !== receiver) {
+      this.#index = new LetterIndex(receiver);
+      for (const [number, value] of this.#letters) this.#addToIndex(number, value);
+    }
+    const existing = this.#index.after(after).filter((it) => this.#letters.has(it));
+    return Array.from(existing.take(limit), (it) => [it, this.#letters.get(it) as Uint8Array]);
   }
 
   find(number: number): Letter | undefined {
@@ -63,7 +73,8 @@ export class DeadLetters {
     const id = letterId(name, number);
     const what = `'${labelOf(message.payload)}' from '${sender}' to '${receiver}'`;
     const text = `keeps ${what} as the dead letter ${id}: ${failure.message}`;
-    outbox.whenStored(() => host.warn(DEAD_LETTER_EVENT, text, { id, sender, receiver }));
+    const fields = { id, sender, receiver, ...(failure.cause && { error: failure.cause }) };
+    outbox.whenStored(() => host.warn(DEAD_LETTER_EVENT, text, fields));
   }
 
   remove(number: number): void {
@@ -71,6 +82,7 @@ export class DeadLetters {
     assert(value !== undefined, 'a dead letter exists until it is removed');
     this.bytes -= value.length + ROW_OVERHEAD_BYTES;
     this.#letters.delete(number);
+    if ((this.#index?.numbers.length ?? 0) > 2 * this.count) this.#index = undefined;
     this.#driver.setRow(rowKey(ROW.letter, '', number), undefined);
   }
 
@@ -79,6 +91,11 @@ export class DeadLetters {
     this.#letters.set(number, value);
     this.#lastNumber = Math.max(this.#lastNumber, number);
     this.bytes += value.length + ROW_OVERHEAD_BYTES;
+    this.#addToIndex(number, value);
+  }
+
+  #addToIndex(number: number, value: Uint8Array): void {
+    this.#index?.add(number, () => endsOf(decodeKept(value)).to);
   }
 }
 

@@ -8,6 +8,7 @@ import type { Failure } from '../../../runtime/host/failure.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import type { MemberFilter, MemberStatus, RunState } from '../host.js';
 import type { StoredLetter } from '../links/dead-letters.js';
+import type { LetterQuery } from '../links/letter-index.js';
 import type { BackupStep, RecordBatch } from '../storage/backup-capture.js';
 
 /** The shared counters of one actor or partition, across its incarnations. */
@@ -24,7 +25,9 @@ export type Question =
   | { readonly type: 'read' | 'retry'; readonly name: Address }
   | { readonly type: 'inspect'; readonly name: Address }
   | { readonly type: 'list'; readonly filter: MemberFilter | undefined }
-  | { readonly type: 'count' | 'letters' }
+  | { readonly type: 'count' }
+  /** A server of release 0.10.0 sends no `query`, and gets all letters. */
+  | { readonly type: 'letters'; readonly query?: LetterQuery }
   | { readonly type: 'repair'; readonly action: 'retry' | 'discard'; readonly number: number }
   | { readonly type: 'backup'; readonly step: BackupStep };
 

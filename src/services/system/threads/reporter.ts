@@ -168,7 +168,8 @@ export class Reporter {
     } else if (request.type === 'retry') {
       this.queries.retry?.(request.name, (report) => this.#postInspection(request.id, report));
     } else if (request.type === 'letters') {
-      this.actor?.listLetters((letters) => this.post({ type: 'letters', id: request.id, letters }));
+      const { id, query } = request;
+      this.actor?.listLetters((letters) => this.post({ type: 'letters', id, letters }), query);
     } else if (request.type === 'repair') {
       this.actor?.repairLetter(request.action, request.number, (error) => {
         this.post({ type: 'repair', id: request.id, error: error && describeFailure(error) });

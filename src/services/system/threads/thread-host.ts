@@ -137,10 +137,14 @@ export function threadHost(
   const addCount = (counter: number, count: number): void => {
     counts[counter] = (counts[counter] as number) + count;
   };
-  const reportException: MachineHost['reportException'] = (name, problem, error) => {
+  const reportException: MachineHost['reportException'] = (name, problem, error, fate) => {
     addCount(ACTOR_COUNTERS.exceptions, 1);
     const message = `${name === context.name ? '' : `${name}: `}${problem}: ${messageOf(error)}`;
-    report('error', STEP_FAILED_EVENT, message, { name, error: describeFailure(error) });
+    report('error', STEP_FAILED_EVENT, message, {
+      name,
+      error: describeFailure(error),
+      ...(fate?.isDeadLetter && fate),
+    });
   };
   if (loads !== undefined) thread.watchMailbox(mailboxWatcher(input, loads, context));
   const isReliable = names.reliable.has(input.name);

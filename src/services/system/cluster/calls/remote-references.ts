@@ -41,6 +41,12 @@ class RemoteReader extends SnapshotReader {
     return this.#link().ask(this.#driver, question, asker);
   }
 
+  override outageText(): string {
+    if (this.#link().health !== undefined) return '';
+    const remedy = 'check that a majority of the servers runs, and that this one can reach them';
+    return `, because no server is active; ${remedy}`;
+  }
+
   /** During a deploy, the record may come from a version whose machine has other states. */
   protected override decodeRecord(bytes: Uint8Array): ActorState {
     const record = readRecord(bytes);
