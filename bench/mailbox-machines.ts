@@ -23,6 +23,7 @@ export const MACHINE_LOADS: Readonly<Record<TokenMachine, string>> = {
   nested: 'statechart events, nested states',
   changing: 'statechart events, changing state',
   ordinary: 'statechart events, enqueueActions and always',
+  parent: 'statechart events, a parent with three children',
 };
 
 export async function machineThroughput(context: RunContext): Promise<Row[]> {

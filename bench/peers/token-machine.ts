@@ -2,7 +2,7 @@
  * The statecharts that `bench mailbox` runs on two threads, which pass tokens back and forth. Each
  * hop is one step with a guard, an `assign` and a send. Only the action `pass` differs by host.
  */
-import { setup } from 'xstate';
+import { forwardTo, sendParent, setup } from 'xstate';
 
 export type Token = { readonly type: 'token'; readonly hops: number };
 export type Start = { readonly type: 'start'; readonly tokens: number; readonly trips: number };
@@ -42,10 +42,10 @@ const lastHop = [
 /** Four states in two parents. Without `targets`, the hops keep the state. */
 function nested(targets: readonly string[] = []) {
   const leaf = (at: number) => ({ on: { token: { ...hop, target: targets[at] } } });
-  const parent = (id: string, at: number) => {
+  const parentState = (id: string, at: number) => {
     return { id, initial: 'first', states: { first: leaf(at), second: leaf(at + 1) } };
   };
-  const states = { left: parent('left', 0), right: parent('right', 2) };
+  const states = { left: parentState('left', 0), right: parentState('right', 2) };
   return createMachine({ context, on: { start, token: lastHop }, initial: 'left', states });
 }
 
@@ -75,6 +75,32 @@ const ordinary = createMachine({
   },
 });
 
+const CHILDREN = ['first', 'second', 'third'];
+
+/** Counts a token, and returns it to its parent. */
+const child = createMachine({
+  context,
+  on: {
+    token: {
+      actions: [
+        assign({ passed: ({ context }) => context.passed + 1 }),
+        sendParent(({ event }) => ({ type: 'counted', hops: event.hops })),
+      ],
+    },
+  },
+});
+
+/** Each hop goes through one of three children, so it takes three transitions. */
+const parent = createMachine({
+  context,
+  invoke: CHILDREN.map((id) => ({ id, src: child })) as never,
+  on: {
+    start,
+    token: { actions: forwardTo(({ event }) => CHILDREN[event.hops % CHILDREN.length] as string) },
+    ...({ counted: [hop, ...lastHop] } as object),
+  },
+});
+
 export const TOKEN_MACHINES = {
   /** This machine has no states. */
   flat: createMachine({ context, on: { start, token: [hop, ...lastHop] } }),
@@ -82,6 +108,7 @@ export const TOKEN_MACHINES = {
   /** Each hop changes the state, and every second hop also changes the parent state. */
   changing: nested(['second', '#right', 'second', '#left']),
   ordinary,
+  parent,
 };
 
 export type TokenMachine = keyof typeof TOKEN_MACHINES;

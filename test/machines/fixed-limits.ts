@@ -60,6 +60,7 @@ const INPUT_LIMITS = `
   src/services/system/messaging/addresses.ts KEY_LENGTH_MAX
   src/services/system/messaging/messages.ts STORED_MESSAGE_BYTES_MAX depthMax errorBytesMax
   src/services/system/promise-options.ts CONCURRENCY_MAX
+  src/services/system/stepping/child-registry.ts CHILDREN_MAX DEPTH_MAX
   src/services/system/storage/records.ts errorBytesMax
   src/runtime/structured/structured.ts LIST_LENGTH_MAX SET_SIZE_MAX
   src/store/remote/client-protocol.ts REQUEST_BYTES_MAX

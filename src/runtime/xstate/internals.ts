@@ -35,6 +35,14 @@ export interface Action {
   readonly exec: ((info: unknown, params: unknown) => void) | undefined;
 }
 
+/** The resolved parameters of `raise`, `sendTo` and `emit`. */
+export interface SendParams {
+  readonly event: AnyEventObject;
+  readonly to?: unknown;
+  readonly id?: string;
+  readonly delay?: unknown;
+}
+
 export interface Actor {
   id: string;
   sessionId: string;
@@ -116,6 +124,32 @@ export function isMachine(logic: unknown): logic is AnyStateMachine {
 export function kindOf(logic: AnyActorLogic): 'machine' | 'job' | 'reducer' {
   if (isMachine(logic)) return 'machine';
   return logic.start === undefined ? 'reducer' : 'job';
+}
+
+export function parentOf(actor: Actor): unknown {
+  return actor._parent;
+}
+
+/** The private members that XState's actions read from an object that stands for a child. */
+export function privateMembersOf(child: {
+  readonly parent: unknown;
+  snapshot(): Snapshot | undefined;
+  phase(): 'new' | 'running' | 'stopped';
+}): object {
+  return {
+    _parent: child.parent,
+    get _snapshot() {
+      return child.snapshot();
+    },
+    get _processingStatus() {
+      return { new: 0, running: RUNNING, stopped: STOPPED }[child.phase()];
+    },
+  };
+}
+
+/** The member with which the constructor of `Actor` computes the first snapshot. */
+export function initializerMemberOf(initialize: () => void): object {
+  return { _initState: initialize };
 }
 
 export function isRunning(actor: Actor): boolean {

@@ -1,5 +1,11 @@
 /** Converts the snapshots of machines to data and back. */
-import type { AnyMachineSnapshot, AnyStateMachine, AnyStateNode, StateValue } from 'xstate';
+import {
+  type AnyMachineSnapshot,
+  type AnyStateMachine,
+  type AnyStateNode,
+  createMachine,
+  type StateValue,
+} from 'xstate';
 import { type Actor, nodesOf } from './internals.js';
 
 export interface SnapshotData<A extends Actor = Actor> {
@@ -58,6 +64,26 @@ export function snapshotOf(
     if (isSameState(exact.value, value)) snapshot = exact;
   }
   return Object.assign(snapshot, { children });
+}
+
+/** Like `snapshotOf`, but if the machine lacks the state, a stand-in machine has the snapshot. */
+export function anySnapshotOf(
+  machine: AnyStateMachine | undefined,
+  stored: Omit<SnapshotData, 'children'> & { readonly machine: string },
+): AnyMachineSnapshot {
+  const data = { ...stored, children: {} };
+  const found = machine && snapshotOf(machine, data);
+  if (found !== undefined) return found;
+  const standIn = createMachine({ id: stored.machine, ...statesOf(stored.value) });
+  return snapshotOf(standIn, data) as AnyMachineSnapshot;
+}
+
+/** The configuration of a machine that has exactly the states of this value. */
+function statesOf(value: StateValue): object {
+  const regions = Object.entries(typeof value === 'string' ? { [value]: {} } : value);
+  const states = Object.fromEntries(regions.map(([key, it = {}]) => [key, statesOf(it)]));
+  if (regions.length === 0) return {};
+  return regions.length === 1 ? { initial: regions[0]?.[0], states } : { type: 'parallel', states };
 }
 
 /**

@@ -343,7 +343,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   whenAllowed(invoke: Invoke, startNow: () => void): void {
     const { slots } = this.host;
     const start = (): void => {
-      const waits = this.backpressure.holdsInvokes && invokesPromise(this.spec.machine, invoke.src);
+      const waits = this.backpressure.holdsInvokes && invokesPromise(this.spec.machine, invoke);
       if (waits) this.backpressure.hold(invoke, () => this.hasCrashed || startNow());
       else startNow();
     };

@@ -27,6 +27,8 @@ export interface InvokeListener {
   crash?(error: unknown): void;
   /** Called when the invoke's code is ending the thread. */
   exit?(): void;
+  /** Returns the actor's running children by their `systemId`, for the invoke's `system`. */
+  namedChildren?(): Record<string, unknown>;
   /** A host that postpones the start of a callback must start it with `bursts.start`. */
   readonly bursts?: { start(invoke: () => RunningInvoke): RunningInvoke };
 }

@@ -17,6 +17,7 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
+import { addressed, type ChildRef, isChildRef } from './child-table.js';
 import type { SystemFamily } from './define.js';
 import { FATAL_STEP, type FatalWork, fatalError, ownWork, type Work } from './fatal-work.js';
 import type { InvokeListener, MachineHost, PublishedState, RunningInvoke } from './host.js';
@@ -165,7 +166,7 @@ export class MachineInstance {
       name: this.name,
       spec,
       host,
-      sendLate: (event, invoke) => this.#sendLate(stepper, event, invoke),
+      sendLate: (event, to) => this.#sendLate(stepper, event, to),
     });
     this.#stage = { name: 'running', stepper };
     this.finishedMs = stored?.finishedMs;
@@ -231,6 +232,10 @@ export class MachineInstance {
     const { type } = event;
     if (this.snapshot?.status !== 'active') {
       const message = `'${type}' reached '${this.name}' in its final state`;
+      return { reason: 'finished', error: new ConclaveError('FINISHED', message) };
+    }
+    if (this.#stepper?.isForStoppedChild(event)) {
+      const message = `'${event['event']?.type}' reached a stopped child of '${this.name}'`;
       return { reason: 'finished', error: new ConclaveError('FINISHED', message) };
     }
     const sender = kind === 'awaited' ? from : (caller ?? from);
@@ -428,7 +433,7 @@ export class MachineInstance {
 
   #performEffect(effect: Effect): void {
     const driver = this.#driver;
-    if (effect.type === 'microstep') return;
+    if (effect.type === 'microstep' || effect.type === 'childMicrostep') return;
     if (effect.type === 'send') driver.send(this.name, effect);
     else if (effect.type === 'setTimer') {
       if (effect.timer.attempt === 'timeout' && mayStartAttemptsLate(driver.host)) return;
@@ -466,10 +471,11 @@ export class MachineInstance {
     const own = spec.persist ? copyData(invoke) : invoke;
     if (spec.persist) stepper.reviveSelf(own.input);
     const bursts = new Bursts(() => stepper.isPending(invoke));
+    const parent = stepper.parentOf(invoke);
     const send = (given: AnyEventObject): void => {
       const { accepts } = bursts;
       this.#receiveLate(given, stepper, [invoke], (event) => {
-        if (accepts()) this.#handleLate(event);
+        if (accepts()) this.#handleLate(event, parent);
         else if (!event.type?.startsWith('xstate.')) this.#reportStopped(invoke, event);
       });
     };
@@ -479,7 +485,7 @@ export class MachineInstance {
     };
     const start = (): void => {
       // The record keeps the invoke for the next start.
-      const isLeft = host.isHandingOver?.() && invokesPromise(spec.machine, invoke.src);
+      const isLeft = host.isHandingOver?.() && invokesPromise(spec.machine, invoke);
       if ((isLeft || host.isClosing()) && (spec.persist || invoke.attempt !== undefined)) {
         driver.releaseSlot(invoke);
         return;
@@ -490,7 +496,8 @@ export class MachineInstance {
         driver.setTimer(this, timeout, (stepper.timers.get(timeout) as Timer).delayMicros);
       }
       this.#runInvoke(stepper, invoke, (onCrashes) => {
-        const listener = { send, settle, bursts, ...onCrashes };
+        const namedChildren = () => stepper.namedChildren();
+        const listener = { send, settle, bursts, namedChildren, ...onCrashes };
         return bursts.start(() => host.invoke(this.name, own, listener));
       });
     };
@@ -562,9 +569,9 @@ export class MachineInstance {
   }
 
   /** A persistent instance stores the outcome of a promise if it crashes before its step. */
-  #keepsOutcomeOf({ src }: Invoke): boolean {
+  #keepsOutcomeOf(invoke: Invoke): boolean {
     const { persist, machine } = this.#driver.spec;
-    return persist === true && invokesPromise(machine, src);
+    return persist === true && invokesPromise(machine, invoke);
   }
 
   #noteOutcome(stepper: MachineStepper, invoke: Invoke, outcome: Outcome): void {
@@ -583,7 +590,7 @@ export class MachineInstance {
   }
 
   #timeOut(stepper: MachineStepper, timer: Timer): void {
-    const invoke = stepper.invokeWithId(timer.invoke) as Invoke;
+    const invoke = stepper.invokeOf(timer) as Invoke;
     // The promise has settled in time, and its outcome waits in the mailbox.
     if (this.#driver.settled.get(this)?.has(invoke)) return;
     const outcome = { error: stepper.timeoutOf(timer) };
@@ -620,12 +627,12 @@ export class MachineInstance {
     return undefined;
   }
 
-  #sendLate(stepper: MachineStepper, event: AnyEventObject, invoke: Invoke | undefined): void {
+  #sendLate(stepper: MachineStepper, event: AnyEventObject, to?: Invoke | ChildRef): void {
     this.#driver.host.checkLateSend(this.name);
     assertEvent(event);
-    if (invoke !== undefined) this.#sendToInvoke(invoke, event);
+    if (to !== undefined && !isChildRef(to)) this.#sendToInvoke(to, event);
     else {
-      const handle = (it: AnyEventObject): void => this.#handleLate(withSender(it, this.name));
+      const handle = (it: AnyEventObject): void => this.#handleLate(withSender(it, this.name), to);
       this.#receiveLate(event, stepper, stepper.checkpoint().invokes.keys(), handle);
     }
   }
@@ -646,8 +653,10 @@ export class MachineInstance {
     });
   }
 
-  #handleLate(event: AnyEventObject): void {
-    if (this.snapshot?.status === 'active') this.#handle(event);
+  /** The event is for the root, unless `to` names a child. */
+  #handleLate(event: AnyEventObject, to?: ChildRef): void {
+    if (this.snapshot?.status !== 'active') return;
+    this.#handle(to === undefined ? event : addressed({ to, event }));
   }
 
   /** Under `createActor`, a stopped callback cannot send either. See also `Bursts`. */

@@ -1,4 +1,4 @@
-/** The options `retries` and `concurrency`, which name invoked promises by their logic or id. */
+/** The options `retries` and `concurrency`, which name promises at any depth by logic or id. */
 import type { AnyActorLogic, AnyStateMachine } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { usage } from '../../runtime/support/errors.js';
@@ -10,9 +10,10 @@ import {
   type RetryPolicy,
   retryPolicyOf,
 } from '../../runtime/support/retry-policy.js';
-import { catalogOf } from '../../runtime/xstate/internals.js';
+import { kindOf } from '../../runtime/xstate/internals.js';
+import { logicOf, logicsOf } from './logics.js';
 import type { Invoke } from './storage/records.js';
-import { invokesOf, isPromise } from './supported.js';
+import { isPromise } from './supported.js';
 
 const CONCURRENCY_MAX = 10_000_000;
 
@@ -52,11 +53,11 @@ export function nameIn(
   invoke: Invoke,
 ): string | undefined {
   const name = [invoke.id, invoke.src].find((it) => Object.hasOwn(options, it));
-  return name !== undefined && invokesPromise(machine, invoke.src) ? name : undefined;
+  return name !== undefined && invokesPromise(machine, invoke) ? name : undefined;
 }
 
-export function invokesPromise(machine: AnyStateMachine, src: unknown): boolean {
-  return isPromise(catalogOf(machine).get(String(src)) as AnyActorLogic);
+export function invokesPromise(machine: AnyStateMachine, invoke: Invoke): boolean {
+  return isPromise(logicOf(machine, invoke) as AnyActorLogic);
 }
 
 function policiesOf(retries: Retries): Map<string, RetryPolicy> {
@@ -67,13 +68,11 @@ function policiesOf(retries: Retries): Map<string, RetryPolicy> {
 }
 
 function checkName(option: string, name: string, machines: readonly AnyStateMachine[]): void {
-  const promises = machines.flatMap((machine) => {
-    return invokesOf(machine).filter(({ src }) => invokesPromise(machine, src));
+  const promises = machines.flatMap(logicsOf).filter(({ logic }) => {
+    return kindOf(logic) === 'job' && isPromise(logic);
   });
-  if (promises.some(({ id, src }) => id === name || src === name)) return;
-  const names = promises.map(({ id, src }) =>
-    String(src).startsWith('xstate.') ? id : String(src),
-  );
+  if (promises.some(({ ids, src }) => ids.includes(name) || src === name)) return;
+  const names = promises.flatMap(({ ids, src }) => (src.startsWith('xstate.') ? ids : src));
   const advice = names.length > 0 ? `; use one of ${listOf([...new Set(names)])}` : '';
   throw usage(`${option} names no invoked promise${advice}`);
 }

@@ -6,28 +6,37 @@ import type { AnyActorLogic, AnyStateMachine, AnyStateNode } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { actionsOf } from '../../../actors/unsupported-features.js';
 import { usage } from '../../runtime/support/errors.js';
-import { catalogOf, kindOf, nodesOf, XSTATE_VERSION } from '../../runtime/xstate/internals.js';
-import type { Invoke } from './storage/records.js';
+import { catalogOf, nodesOf, XSTATE_VERSION } from '../../runtime/xstate/internals.js';
+import { logicsOf, machinesOf } from './logics.js';
 
-const USE_FAMILY =
-  "add the machine to the system's families, and reach it with sendTo(member(family, key))";
+/** The fields of a pending invoke that lead to its declaration. */
+interface Invoke {
+  readonly id: string;
+  readonly src: string;
+  readonly child?: number;
+  readonly isSynced?: boolean;
+}
 
 /** What to write instead of each feature. */
 const ALTERNATIVES = {
-  spawn: `invoke the logic, or ${USE_FAMILY}`,
-  spawnChild: `invoke the logic, or ${USE_FAMILY}`,
-  'a child machine': USE_FAMILY,
-  fromTransition: "keep its state in the machine's context",
-  systemId: 'use the names of the actors',
-  sendParent: 'use sendTo(peer(name), event)',
+  'children of an unknown version of XState': `run 'npm install xstate@${XSTATE_VERSION}'`,
+  'sendParent without a parent': 'use sendTo(peer(name), event)',
   'sendTo or forwardTo without peer()':
-    'make the target peer(name), member(family, key), sender, self or the id of an invoke',
+    'make the target peer(name), member(family, key), sender, self, or a child or its id',
   'self.subscribe(), self.on() or self.stop()': 'subscribe or stop in the application',
   'the value or the result of a child':
     'keep it in the context, with onSnapshot, onDone or onError',
   'subscribe(), on() or stop() of a child': 'use onSnapshot or sendBack, or leave its state',
   "an invoke's self as a target": 'send to the id of the invoke',
   'self._parent for more than send()': "pass the data as the invoke's input",
+};
+
+/** One key for a whole machine would stand for all of its payments. */
+export const NO_KEY = {
+  get(): never {
+    const remedy = 'call it inside the promise, as in fromPromise(({ self }) => …)';
+    throw usage(`idempotencyKeyOf() needs the 'self' of an invoke, not of its machine; ${remedy}`);
+  },
 };
 
 export function unsupported(feature: keyof typeof ALTERNATIVES, where: string): Error {
@@ -40,13 +49,24 @@ export function assertRunnable(
   owner: string,
   { machine, persist }: { readonly machine: AnyStateMachine; readonly persist?: boolean },
 ): void {
-  for (const state of nodesOf(machine).values()) {
-    const place = state.parent ? `the state '${state.path.join('.')}'` : 'the machine';
-    const where = `${place} of ${owner}`;
-    for (const action of actionsOf(state)) checkAction(action, machine, where);
-    checkInvokes(state, where);
-    if (persist) checkInvokeIds(state, where);
+  for (const each of machinesOf(machine)) {
+    const asChild = logicsOf(machine).find(({ logic }) => logic === each);
+    const name = asChild && each !== machine && [...asChild.within, asChild.src].join('/');
+    for (const state of nodesOf(each).values()) {
+      const place = state.parent ? `the state '${state.path.join('.')}'` : 'the machine';
+      const where = `${place} of ${name ? `the child '${name}' of ` : ''}${owner}`;
+      const role = { persist: persist === true, hasParent: asChild !== undefined };
+      for (const action of actionsOf(state)) checkAction(action, each, where, role);
+      checkInvokes(state, where);
+      if (persist) checkInvokeIds(state, where);
+    }
   }
+}
+
+export function unnamedLogicError(where: string): Error {
+  const problem = `${where} spawns logic without a name, which a restart could not find again`;
+  const edit = "write setup({ actors: { worker: LOGIC } }), and spawn('worker') for spawn(LOGIC)";
+  return usage(`${problem}; ${edit}. The same goes for spawnChild`);
 }
 
 /** XState ignores a missing action or actor, and treats a missing delay as none. */
@@ -63,12 +83,14 @@ export function invokesOf(machine: AnyStateMachine): AnyStateNode['invoke'] {
   );
 }
 
-/** The position of an invoke's declaration in `invokesOf`. */
-export function indexOfInvoke(machine: AnyStateMachine, { id, src }: Invoke): number {
+/** The position of an invoke's declaration in `invokesOf`. All children share the next one. */
+export function indexOfInvoke(machine: AnyStateMachine, { id, src, child }: Invoke): number {
+  if (child !== undefined) return invokesOf(machine).length;
   return invokesOf(machine).findIndex((it) => it.id === id && it.src === src);
 }
 
-export function hasOnSnapshot(machine: AnyStateMachine, { id, src }: Invoke): boolean {
+export function hasOnSnapshot(machine: AnyStateMachine, { id, src, isSynced }: Invoke): boolean {
+  if (isSynced !== undefined) return isSynced;
   return invokesOf(machine).some((it) => it.id === id && it.src === src && it.onSnapshot);
 }
 
@@ -96,15 +118,26 @@ export function oldXStateError(machine: AnyStateMachine, where: string): Error |
   return usage(`${where} was made with a version of XState that is too old; ${install}`);
 }
 
-function checkAction(action: unknown, machine: AnyStateMachine, where: string): void {
+function checkAction(
+  action: unknown,
+  machine: AnyStateMachine,
+  where: string,
+  { persist, hasParent }: { readonly persist: boolean; readonly hasParent: boolean },
+): void {
   const { implementations } = machine;
   const name = typeof action === 'string' ? action : (action as { type: string }).type;
   const implementation = typeof action === 'function' ? action : implementations.actions[name];
   if (implementation === undefined) throw unimplemented('action', name, where);
-  const { type, to, delay } = implementation as { type?: string; to?: unknown; delay?: unknown };
-  if (type === 'xstate.spawnChild') throw unsupported('spawnChild', where);
-  if (to === '#_parent') throw unsupported('sendParent', where);
-  if (typeof to === 'string' && to !== '#_internal' && !namesInvoke(machine, to)) {
+  const { type, to, delay, src } = Object(implementation);
+  if (type === 'xstate.spawnChild' && typeof src === 'string') {
+    if (implementations.actors[src] === undefined) throw unimplemented('actor logic', src, where);
+  } else if (type === 'xstate.spawnChild' && persist) {
+    if (!Object.values(implementations.actors).includes(src as never))
+      throw unnamedLogicError(where);
+  }
+  if (to === '#_parent' && !hasParent) throw unsupported('sendParent without a parent', where);
+  const isId = typeof to === 'string' && to !== '#_internal' && to !== '#_parent';
+  if (isId && !namesInvoke(machine, to) && !maySpawn(machine)) {
     throw unsupported('sendTo or forwardTo without peer()', where);
   }
   if (typeof delay === 'string' && implementations.delays[delay] === undefined) {
@@ -112,13 +145,19 @@ function checkAction(action: unknown, machine: AnyStateMachine, where: string): 
   }
 }
 
+/** Whether the machine has `spawnChild`, or a function that could spawn a child. */
+function maySpawn(machine: AnyStateMachine): boolean {
+  if (typeof machine.root.machine.config.context === 'function') return true;
+  const inline = [...nodesOf(machine).values()].flatMap(actionsOf);
+  return [...inline, ...Object.values(machine.implementations.actions)].some((action) => {
+    return /^xstate\.(assign|enqueueActions|spawnChild)$/.test(Object(action).type);
+  });
+}
+
 function checkInvokes(state: AnyStateNode, where: string): void {
-  for (const { src, systemId } of state.invoke) {
+  for (const { src } of state.invoke) {
     const logic = catalogOf(state.machine).get(String(src));
     if (logic === undefined) throw unimplemented('actor logic', String(src), where);
-    if (kindOf(logic) === 'machine') throw unsupported('a child machine', where);
-    if (kindOf(logic) === 'reducer') throw unsupported('fromTransition', where);
-    if (systemId !== undefined) throw unsupported('systemId', where);
   }
 }
 

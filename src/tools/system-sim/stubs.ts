@@ -7,6 +7,7 @@ import { usage } from '../../runtime/support/errors.js';
 import { catalogOf } from '../../runtime/xstate/internals.js';
 import type { CallbackTools, SystemActor, SystemDefinition } from '../../services/system/define.js';
 import type { InvokeListener, RunningInvoke } from '../../services/system/host.js';
+import { logicOf } from '../../services/system/logics.js';
 import { DELAY_MICROS_MAX } from '../../services/system/stepping/stepper.js';
 import type { Invoke, Outcome } from '../../services/system/storage/records.js';
 import { hasOnSnapshot, invokesOf, isPromise } from '../../services/system/supported.js';
@@ -85,7 +86,7 @@ export class Stubs {
     };
     // XState reports a first snapshot, without a value, for every kind of logic.
     publish(undefined);
-    const logic = catalogOf(spec.machine).get(invoke.src) as AnyActorLogic;
+    const logic = logicOf(spec.machine, invoke) as AnyActorLogic;
     if (!isPromise(logic)) return this.#startCallback(call, publish);
     return this.#parts.startPromise?.(call) ?? this.#startPromise(call);
   }

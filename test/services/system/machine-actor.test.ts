@@ -173,10 +173,8 @@ test('system: a delay that is not a number does not fire at once', async (t) => 
 
 test('system: an unsupported feature that a machine declares is refused at load', async (t) => {
   const configs = {
-    'a child machine.*families': { invoke: { src: x.createMachine({}) } },
-    fromTransition: { invoke: { src: x.fromTransition(() => 0, 0) } },
-    systemId: { invoke: { src: promise, systemId: 'p' } },
-    spawnChild: { entry: x.spawnChild(promise) },
+    'logic without a name': { entry: x.spawnChild(promise) },
+    "logic 'unknown'": { entry: x.spawnChild('unknown') },
     sendParent: { exit: x.sendParent(go) },
     'without peer': { on: { go: { actions: x.sendTo('a', go) } } },
     "action 'typo'": { entry: 'typo' },
@@ -192,8 +190,6 @@ test('system: an unsupported feature that a machine declares is refused at load'
 test('system: an unsupported feature inside a function is refused at its step', async (t) => {
   const enqueued = (use: (it: any) => void) => x.enqueueActions(({ enqueue }: any) => use(enqueue));
   const actions = {
-    'uses spawn,.*families': x.assign({ child: ({ spawn }: any) => spawn(promise) }),
-    'uses spawnChild': enqueued((it) => it.spawnChild(promise)),
     'uses sendParent': enqueued((it) => it.sendParent(go)),
     'without peer': enqueued((it) => it.sendTo('other', go)),
     "action 'typo'": enqueued((it) => it('typo')),

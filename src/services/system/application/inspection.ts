@@ -1,6 +1,7 @@
 /** Describes one actor or member for `inspect`: its state, its pending work, and its exception. */
-import type { AnyEventObject, AnyStateMachine, SnapshotFrom } from 'xstate';
+import type { AnyEventObject, AnyStateMachine, Snapshot, SnapshotFrom } from 'xstate';
 import { type Failure, failureError } from '../../../runtime/host/failure.js';
+import { childTableOf } from '../child-table.js';
 import type { MemberStatus, RunState } from '../host.js';
 import type { ActorState, Timer } from '../storage/records.js';
 
@@ -18,6 +19,8 @@ export interface ActorTimer {
   readonly remainingMs: number;
   /** Undefined if the actor is not running, and the timer will start again with the actor. */
   readonly dueAt: Date | undefined;
+  /** The path of the child that has set the timer. A timer of the root has none. */
+  readonly path?: readonly string[];
 }
 
 /**
@@ -46,12 +49,30 @@ export interface ActorInspection<M extends AnyStateMachine = AnyStateMachine> {
     readonly attempt: number;
     /** The invoke has ended, but its step has failed. `unstorable` explains a lost outcome. */
     readonly outcome?: { output?: unknown; error?: unknown; unstorable?: string };
+    /** Its path in `children`. An invoke of the root's own states has none. */
+    readonly path?: readonly string[];
+  }[];
+  /** The children at all depths, parents first. The root's own promises are only in `invokes`. */
+  readonly children: readonly {
+    /** The ids from the root's child down to this child. */
+    readonly path: readonly string[];
+    /** The name of the logic. */
+    readonly src: string | undefined;
+    readonly systemId: string | undefined;
+    /** False for a child that has ended, but to which a context or its parent still refers. */
+    readonly isRunning: boolean;
+    readonly snapshot: Snapshot<unknown> & { readonly value?: unknown; readonly context?: unknown };
   }[];
 }
 
 export function inspectionOf(state: ActorState | undefined, run: RunState): ActorInspection {
   const { snapshot, timers = [], invokes = [] } = state ?? {};
   const { nowMs, dueInMs, error } = run;
+  const children = childTableOf(snapshot)?.byNumber;
+  const placeOf = (number: number | undefined): { path?: readonly string[] } => {
+    const child = number === undefined ? undefined : children?.get(number);
+    return child ? { path: child.path } : {};
+  };
   const describe = ({ event, delayMicros, dueMs }: Timer, at: number): ActorTimer => {
     const delayMs = delayMicros / 1000;
     const due = dueMs ?? (dueInMs && nowMs + (dueInMs[at] as number));
@@ -65,10 +86,17 @@ export function inspectionOf(state: ActorState | undefined, run: RunState): Acto
     snapshot,
     error: error && reportedError(error),
     timers: timers
-      .flatMap((timer, at) => (timer.attempt === 'timeout' ? [] : describe(timer, at)))
+      .flatMap((timer, at) => {
+        if (timer.attempt === 'timeout') return [];
+        return { ...describe(timer, at), ...placeOf(timer.attempt ? timer.child : timer.owner) };
+      })
       .sort((a, b) => a.remainingMs - b.remainingMs),
-    invokes: invokes.map(({ id, src, input, key, attempt = 1, outcome }) => {
-      return { id, src, input, idempotencyKey: key, attempt, ...(outcome && { outcome }) };
+    invokes: invokes.map(({ id, src, input, key, attempt = 1, outcome, child }) => {
+      const optional = { ...(outcome && { outcome }), ...placeOf(child) };
+      return { id, src, input, idempotencyKey: key, attempt, ...optional };
+    }),
+    children: Array.from(children?.values() ?? [], ({ path, src, systemId, phase, snapshot }) => {
+      return { path, src, systemId, isRunning: phase === 'running', snapshot: snapshot as never };
     }),
   };
 }

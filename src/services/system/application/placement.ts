@@ -100,7 +100,7 @@ export function place(
         workMarks: sharedNumbers(FATAL_WORK_CELLS),
         mailboxes: { loads, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>
-          sharedCounters(invokesOf(spec.machine).length),
+          sharedCounters(invokesOf(spec.machine).length + 1),
         ),
         crashLog,
         deploy: {

@@ -51,7 +51,7 @@ export function clusterHost<Host extends MachineHost>(
         const begin = () => host.invoke(name, invoke, { ...listener, settle });
         return listener.bursts?.start(begin) ?? begin();
       };
-      return invokes.add(start, listener.settle, invokesPromise(spec.machine, invoke.src));
+      return invokes.add(start, listener.settle, invokesPromise(spec.machine, invoke));
     },
     run: (name, step, event) => {
       if (event === undefined || cells[TENURE_CELLS.isOnProbation] === 0) {

@@ -33,6 +33,7 @@ import {
 } from '../storage/records.js';
 import { FieldEdit, quoted } from './added-fields.js';
 import { type ChangedIds, changedIdsOf, withPresentIds } from './changed-ids.js';
+import { misfitOfChildren, misfitOfMigratedChildren } from './child-misfits.js';
 import { misfitOfErasure, storedFieldsOf } from './erased-fields.js';
 import {
   type Migrated,
@@ -114,6 +115,8 @@ export class StateLoader {
   #load(stored: Stored): LoadedState | Misfit {
     const { machine, migrate } = this.spec;
     const { record } = stored;
+    const ofChildren = misfitOfChildren(record, this.spec);
+    if (ofChildren !== undefined) return ofChildren;
     const snapshot = this.#snapshotOf(record);
     const isOutdated =
       record.version !== machine.version && (migrate !== undefined || record.isBinding);
@@ -177,6 +180,8 @@ export class StateLoader {
     const fields = storedFieldsOf(record.context);
     const result = migrated({ machine, migrate, record, work: this.#workOf(record), id, problem });
     if ('problem' in result) return result;
+    const ofChildren = misfitOfMigratedChildren(record, result, machine);
+    if (ofChildren !== undefined) return ofChildren;
     const { context } = result.snapshot;
     const erasure = stored.edit && misfitOfErasure(fields, context, stored.edit);
     if (erasure !== undefined) return erasure;
@@ -218,9 +223,13 @@ export class StateLoader {
       // A machine that finishes cancels all its timers, so none of them has fired.
       const work = record.status === 'done' ? NO_WORK : this.#workOf(record);
       const nowMs = keepsDeadlines(this.spec) ? this.#options.unixMs() : undefined;
-      const stored = { work, timers: record.timers, value: record.value };
+      const own = record.timers.filter(({ owner }) => owner === undefined);
+      const stored = { work, timers: own, value: record.value };
       const self = selfOf(name, this.#options.server);
-      if (snapshot.status === 'active') timers = editedTimers({ ...stored, snapshot, self, nowMs });
+      if (snapshot.status === 'active') {
+        const ofChildren = record.timers.filter(({ owner }) => owner !== undefined);
+        timers = [...editedTimers({ ...stored, snapshot, self, nowMs }), ...ofChildren];
+      }
     } catch (cause) {
       const remedy = "Compute the delay from the context, and fill in that with 'migrate'";
       return { problem: `a new timer cannot start: ${messageOf(cause)}`, remedy, cause };

@@ -12,6 +12,12 @@ import {
 } from './addresses.js';
 import type { Peer } from './peers.js';
 
+/** Whether `system.get` returns a peer for this name. Another server checks its own names. */
+export function mayBePeer(name: string, { actors, families, server }: SystemNames): boolean {
+  if (actors.has(name) || name === APPLICATION || isReplyAddress(name)) return true;
+  return families.has(memberOf(name)?.family as string) || (server !== '' && serverOf(name) !== '');
+}
+
 /** Returns the address to which the message goes. Throws `USAGE` if no receiver can have it. */
 export function receiverOf(target: Peer, names: SystemNames, sender: Address): Address {
   const { actors, families } = names;

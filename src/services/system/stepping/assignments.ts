@@ -6,6 +6,7 @@ import type { AnyStateMachine } from 'xstate';
 import { copyData, isShared } from '../../../../actors/copy-data.js';
 import { actionsOf } from '../../../../actors/unsupported-features.js';
 import { nodesOf } from '../../../runtime/xstate/internals.js';
+import { machinesOf } from '../logics.js';
 
 type Assignment = Record<string, unknown>;
 
@@ -15,25 +16,28 @@ interface AssignAction {
 }
 
 /** Runs a step in which each `assign` copies its plain data, and then restores the machine. */
-export type WithCopies = (step: () => void) => void;
+export type WithCopies = <T>(step: () => T) => T;
 
 const copiers = new WeakMap<AnyStateMachine, WithCopies | undefined>();
 
-/** Returns undefined if the machine assigns nothing that needs a copy. */
+/** Returns undefined if the machine and its named children assign nothing that needs a copy. */
 export function withCopiedAssignments(machine: AnyStateMachine): WithCopies | undefined {
   if (!copiers.has(machine)) copiers.set(machine, createCopier(machine));
   return copiers.get(machine);
 }
 
 function createCopier(machine: AnyStateMachine): WithCopies | undefined {
-  const replaced = assignActionsOf(machine)
+  const replaced = [...new Set(machinesOf(machine).flatMap(assignActionsOf))]
     .filter(({ assignment }) => !Object.values(assignment).every(isShared))
     .map((action) => ({ action, given: action.assignment, copying: copying(action.assignment) }));
   if (replaced.length === 0) return undefined;
   return (step) => {
+    // The step of a child is inside that of its parent, which may have the same actions.
+    const isNested = replaced.every(({ action, given }) => action.assignment !== given);
+    if (isNested) return step();
     for (const { action, copying } of replaced) Reflect.set(action, 'assignment', copying);
     try {
-      step();
+      return step();
     } finally {
       for (const { action, given } of replaced) Reflect.set(action, 'assignment', given);
     }

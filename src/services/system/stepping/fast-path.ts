@@ -243,11 +243,15 @@ function assign(
 ): AnyMachineSnapshot {
   const { context } = snapshot;
   const { assignment } = action;
-  // A system refuses `spawn`. The call goes through XState, so that it fails with the same error.
-  const spawn = (...given: unknown[]): void => {
-    const spawning = (args: { spawn(...given: unknown[]): unknown }): unknown =>
-      args.spawn(...given);
-    action.resolve?.(scope, snapshot, info, params, { assignment: spawning });
+  // XState creates the child, in an `assign` that changes only the snapshot's `children`.
+  const spawn = (...given: unknown[]): unknown => {
+    let child: unknown;
+    const spawning = (args: { spawn(...given: unknown[]): unknown }): void => {
+      child = args.spawn(...given);
+    };
+    const result = action.resolve?.(scope, snapshot, info, params, { assignment: spawning });
+    snapshot = result?.[0] as AnyMachineSnapshot;
+    return child;
   };
   const args = { context, event: info.event, spawn, self: scope.self, system: scope.system };
   let changes: Record<string, unknown> = {};

@@ -2,9 +2,10 @@
  * Turns a restart, a timer or the result of an invoke into the events of a machine.
  * `MachineInstance` and the exhaustive search both use this file, so they take the same steps.
  */
-import type { AnyEventObject } from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import { namesEvent } from '../../../runtime/xstate/snapshots.js';
+import { addressed, childTableOf } from '../child-table.js';
 import type { SystemActor } from '../define.js';
 import { RESTORED } from '../messaging/messages.js';
 import { withSender } from '../messaging/peers.js';
@@ -27,6 +28,13 @@ export function* restartInputs(
   if (snapshot.status === 'active' && namesEvent(snapshot, RESTORED)) {
     yield { event: { type: RESTORED } };
   }
+  for (const { ref, kind } of childTableOf(snapshot)?.byNumber.values() ?? []) {
+    const child = childTableOf(stepper.snapshot)?.byNumber.get(ref.$child);
+    if (kind !== 'machine' || child?.phase !== 'running' || child.ref.id !== ref.id) continue;
+    if (namesEvent(child.snapshot as AnyMachineSnapshot, RESTORED)) {
+      yield { event: addressed({ to: ref, event: { type: RESTORED } }) };
+    }
+  }
   if (!keepsDeadlines(spec)) return;
   const nowMs = host.unixMs();
   const overdue = [...stepper.timers]
@@ -39,7 +47,8 @@ export function* restartInputs(
 
 /** Returns the event for the machine `self`. Undefined means that `sendDelayed` must send it. */
 export function eventOfTimer(timer: Timer, self: Address): AnyEventObject | undefined {
-  const { event, to, invoke } = timer;
+  const { event, to, invoke, child } = timer;
+  if (child !== undefined && invoke === undefined) return addressed({ to: child, event });
   if (to === self) return withSender({ ...event }, self);
   return to === undefined && invoke === undefined ? event : undefined;
 }
@@ -53,5 +62,8 @@ export function settleInvoke(
   stepper.takeInvoke(invoke);
   if (stepper.snapshot.status !== 'active') return undefined;
   const type = `xstate.${'error' in outcome ? 'error' : 'done'}.actor.${invoke.id}`;
-  return { type, ...outcome, actorId: invoke.id };
+  const event = { type, ...outcome, actorId: invoke.id };
+  return invoke.child === undefined
+    ? event
+    : addressed({ to: invoke.child, event, isOutcome: true });
 }

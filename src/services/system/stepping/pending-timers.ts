@@ -3,7 +3,7 @@
  * rollback of a step that has changed them visits them all.
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
-import type { Timer } from '../storage/records.js';
+import type { Invoke, Timer } from '../storage/records.js';
 
 /** Up to this many timers are scanned. An index would add to the memory of every member. */
 const SCANNED_MAX = 16;
@@ -39,22 +39,29 @@ export class PendingTimers {
     this.#record(() => this.#byName.set(name, timer));
   }
 
-  /** Makes the timers with this id uncancellable. */
-  release(id: string | undefined): void {
+  /** Makes the owner's timers with this id uncancellable. */
+  release(id: string | undefined, owner?: number): void {
     if (id === undefined) return;
-    for (const [name, timer] of this.cancellable(id)) {
-      this.#deleteFromIndex(name, timer, [`id ${id}`]);
+    for (const [name, timer] of this.cancellable(id, owner)) {
+      this.#deleteFromIndex(name, timer, [idKeyOf(id, owner)]);
       timer.isCancellable = false;
       this.#record(() => (timer.isCancellable = true));
     }
   }
 
-  cancellable(id: string): NamedTimer[] {
-    return this.#select(`id ${id}`, (it) => it.isCancellable && it.id === id);
+  cancellable(id: string, owner?: number): NamedTimer[] {
+    const matches = (it: Timer): boolean => it.isCancellable && it.id === id && it.owner === owner;
+    return this.#select(idKeyOf(id, owner), matches);
   }
 
-  ofInvoke(id: string): NamedTimer[] {
-    return this.#select(`invoke ${id}`, (it) => it.invoke === id);
+  ofInvoke({ id, child }: Invoke): NamedTimer[] {
+    const key = child === undefined ? `invoke ${id}` : `child ${child}`;
+    return this.#select(key, (it) => it.invoke === id && it.child === child);
+  }
+
+  /** The timers that a child has set, and those that it would receive. */
+  ofChild(child: number): NamedTimer[] {
+    return this.#select(`child ${child}`, (it) => it.owner === child || it.child === child);
   }
 
   checkpoint(): number {
@@ -110,9 +117,16 @@ export class PendingTimers {
   }
 }
 
-function keysOf({ id, isCancellable, invoke }: Timer): string[] {
-  const keys = isCancellable ? [`id ${id}`] : [];
-  return invoke === undefined ? keys : [...keys, `invoke ${invoke}`];
+function keysOf({ id, isCancellable, invoke, owner, child }: Timer): string[] {
+  const keys = isCancellable ? [idKeyOf(id, owner)] : [];
+  if (owner !== undefined) keys.push(`child ${owner}`);
+  if (child !== undefined) keys.push(`child ${child}`);
+  else if (invoke !== undefined) keys.push(`invoke ${invoke}`);
+  return keys;
+}
+
+function idKeyOf(id: string | undefined, owner: number | undefined): string {
+  return owner === undefined ? `id ${id}` : `${owner} id ${id}`;
 }
 
 function numberOf(name: string): number {

@@ -2,6 +2,7 @@
  * Steps an ordinary XState machine for the actor loop. XState's own `transition` selects the
  * transitions and resolves the actions. This file supplies its actor scope, which runs plain
  * actions and turns the built-in ones into effects. It also tracks the pending timers and invokes.
+ * While the machine has children, `tree.ts` decides when each event and each action has its turn.
  *
  * `test/services/system/generated.system.test.ts` compares the result with `createActor`.
  */
@@ -16,12 +17,34 @@ import {
   type RetryPolicy,
   retryDelayMs,
 } from '../../../runtime/support/retry-policy.js';
-import type { Action, Actor, Inspection } from '../../../runtime/xstate/internals.js';
+import {
+  type Action,
+  type Actor,
+  type Inspection,
+  kindOf,
+  type SendParams,
+  type Snapshot,
+} from '../../../runtime/xstate/internals.js';
 import { runPlainAction } from '../../../runtime/xstate/plain-action.js';
 import { refusingUnknownDelays, watchDelays } from '../../../runtime/xstate/unknown-delays.js';
+import {
+  type Child,
+  type ChildRef,
+  type ChildTable,
+  childRefsIn,
+  childTableOf,
+  defineHidden,
+  destinationOf,
+  FOR_CHILD,
+  isChildRef,
+  ROOT,
+  setChildTable,
+} from '../child-table.js';
 import type { SystemActor } from '../define.js';
+import { declaresChildren } from '../logics.js';
 import { mayBeReliable, type SystemNames } from '../messaging/addresses.js';
 import {
+  assertEvent,
   encodeMessage,
   oversizedError,
   plainEvent,
@@ -39,21 +62,19 @@ import {
   type Invoke,
   keepsDeadlines,
   readRecord,
+  stateOf,
   type Timer,
   versionOf,
 } from '../storage/records.js';
-import {
-  invokesOf,
-  namesInvoke,
-  oldXStateError,
-  unimplemented,
-  unsupported,
-} from '../supported.js';
+import { NO_KEY, namesInvoke, oldXStateError, unimplemented, unsupported } from '../supported.js';
 import { type WithCopies, withCopiedAssignments } from './assignments.js';
+import { dataOf, scopeOf } from './child-registry.js';
 import { type ActorScope, transition } from './fast-path.js';
 import { withFreshContext, withoutWildcards } from './machine-overrides.js';
+import { isFlatInvoke } from './new-children.js';
 import { type NamedTimer, PendingTimers } from './pending-timers.js';
 import { copiedData } from './plain-data.js';
+import { Tree } from './tree.js';
 
 /** A step with more microsteps fails. Otherwise a cycle of transitions would exhaust the memory. */
 const MICROSTEPS_MAX = 100_000;
@@ -62,14 +83,6 @@ export const DELAY_MICROS_MAX = 2 ** 50;
 
 /** The start of the name of the timer for an attempt's `timeoutMs`, and of its event's type. */
 export const ATTEMPT_TIMEOUT = 'conclave.timeout.';
-
-/** One key for a whole machine would stand for all of its payments. */
-const NO_KEY = {
-  get(): never {
-    const remedy = 'call it inside the promise, as in fromPromise(({ self }) => …)';
-    throw usage(`idempotencyKeyOf() needs the 'self' of an invoke, not of its machine; ${remedy}`);
-  },
-};
 
 export type Effect =
   | {
@@ -93,6 +106,15 @@ export type Effect =
   | {
       readonly type: 'microstep';
       readonly snapshot: AnyMachineSnapshot;
+      readonly transitions: readonly AnyTransitionDefinition[];
+    }
+  /** The same for a child. Its start and the steps of a reducer have no transitions. */
+  | {
+      readonly type: 'childMicrostep';
+      /** The child as it was before the event. It has the child's `path` and `logic`. */
+      readonly child: Child;
+      readonly event: AnyEventObject;
+      readonly snapshot: Snapshot;
       readonly transitions: readonly AnyTransitionDefinition[];
     };
 
@@ -121,8 +143,12 @@ export interface StepperHost {
   newInvokeKey?(name: Address): string;
   /** Applies `concurrency`. A seed has no limits, but uses this to start attempts late. */
   readonly slots?: InvokeSlots;
-  /** Receives each microstep, even if no transition takes its event. */
-  onMicrostep?(event: AnyEventObject, transitions: readonly AnyTransitionDefinition[]): void;
+  /** Receives each microstep, even if no transition takes its event. The root has no `path`. */
+  onMicrostep?(
+    event: AnyEventObject,
+    transitions: readonly AnyTransitionDefinition[],
+    path?: readonly string[],
+  ): void;
 }
 
 export interface StepperOptions {
@@ -130,12 +156,13 @@ export interface StepperOptions {
   readonly name: Address;
   readonly spec: SystemActor;
   readonly host: StepperHost;
-  /** Receives an event that is sent between the steps: to `self`, or else to an invoke. */
-  sendLate(event: AnyEventObject, invoke?: Invoke): void;
+  /** Receives an event that is sent between the steps: to `self`, an invoke or a child. */
+  sendLate(event: AnyEventObject, to?: Invoke | ChildRef): void;
 }
 
 /** The state of a stepper between two steps. It shares its data with the machine. */
 export interface StepperState {
+  /** `childTableOf(snapshot)` has the children. */
   readonly snapshot: AnyMachineSnapshot;
   readonly timers: Map<string, Timer>;
   readonly invokes: Map<Invoke, unknown>;
@@ -149,14 +176,6 @@ interface Checkpoint extends Omit<StepperState, 'timers'> {
 /** The receiver of a message that leaves the machine. */
 interface Receiver extends Pick<Timer, 'mayCreate' | 'input'> {
   readonly to: Address;
-}
-
-/** The resolved parameters of `raise`, `sendTo` and `emit`. */
-interface SendParams {
-  readonly event: AnyEventObject;
-  readonly to?: unknown;
-  readonly id?: string;
-  readonly delay?: unknown;
 }
 
 export class MachineStepper {
@@ -173,6 +192,7 @@ export class MachineStepper {
   readonly #options: StepperOptions;
   readonly #scope: ActorScope;
   readonly #withCopies: WithCopies | undefined;
+  readonly #declaresChildren: boolean;
   /** The effects of the current step. Undefined between steps. */
   #effects: Effect[] | undefined;
   /** Events that the machine has sent to itself. As in XState, no other event can overtake them. */
@@ -183,6 +203,10 @@ export class MachineStepper {
   #earlySends: (SendParams & { readonly invoke: string })[] | undefined;
   /** As in XState, the first actions wait until `self.getSnapshot()` has a result. */
   #firstActions: Action[] | undefined;
+  /** Runs the children. It is created on demand, so a flat machine pays nothing for it. */
+  #knownTree: Tree | undefined;
+  /** That tree during a step that may involve children. */
+  #tree: Tree | undefined;
   #microsteps = 0;
   #version: ActorState['version'];
   #fields: ActorState['fields'];
@@ -192,6 +216,7 @@ export class MachineStepper {
     this.#options = options;
     this.#scope = this.#createScope() as never;
     this.#withCopies = withCopiedAssignments(options.spec.machine);
+    this.#declaresChildren = declaresChildren(options.spec.machine);
     watchDelays(options.spec.machine);
   }
 
@@ -213,18 +238,19 @@ export class MachineStepper {
     const { spec } = this.#options;
     this.#version = versionOf(spec);
     this.#input = spec.persist ? encodeInput(ownInput) : undefined;
+    const actions: Action[] = [];
+    this.#firstActions = actions;
     return this.#run(() => {
-      const actions: Action[] = [];
-      this.#firstActions = actions;
       const fresh = copiedData();
       const input = fresh(ownInput === undefined ? spec.input : ownInput, 'declared');
-      const start = () => spec.machine.getInitialSnapshot(this.#scope, input);
+      const start = () => spec.machine.getInitialSnapshot(this.#rootScope, input);
       const freshContext: typeof fresh = (data, origin) => {
         if (spec.persist) this.#fields = listOfFields(data);
         return fresh(data, origin);
       };
       this.#enter(withFreshContext(spec.machine, freshContext, start));
       this.#firstActions = undefined;
+      this.#tree?.startRoot();
       for (const action of actions) this.#execute(action);
     });
   }
@@ -235,22 +261,24 @@ export class MachineStepper {
     this.#version = versionOf(this.#options.spec, stored);
     this.#fields = stored.fields;
     this.#input = stored.input;
+    this.snapshot = snapshot;
     return this.#run(() => {
-      this.snapshot = snapshot;
-      this.reviveSelf(snapshot.context);
+      this.#revive(stored);
       for (const timer of timers) {
         if (timer.attempt !== 'timeout') this.#setTimer({ ...timer });
         // An interrupted attempt does not count, and its repetition gets the whole timeout.
-        else this.#setTimeoutOf(invokes.find(({ id }) => id === timer.invoke) as Invoke);
+        else this.#setTimeoutOf(invokes.find((it) => isInvokeOf(timer, it)) as Invoke);
       }
       // An invoke that has ended stays a child until its state is left, and ignores its events.
       for (const { id } of snapshot._nodes.flatMap((state) => state.invoke)) {
+        if (isChildRef(snapshot.children[id])) continue;
         snapshot.children[id] = this.#standIn({ id, send: () => {} });
       }
       for (const invoke of invokes) {
         // XState needs only the id of a child to stop it.
-        snapshot.children[invoke.id] = { id: invoke.id };
-        this.#invoke(invoke, snapshot.children[invoke.id]);
+        const standIn = { id: invoke.id } as Actor;
+        if (invoke.child === undefined) snapshot.children[invoke.id] = standIn;
+        this.#invoke(invoke, standIn);
       }
     });
   }
@@ -258,7 +286,10 @@ export class MachineStepper {
   step(event: AnyEventObject): Step {
     return this.#run(() => {
       if (this.#options.spec.retries !== undefined && this.#retries(event)) return;
-      if (event.type !== RESTORED) this.#transition(event);
+      if (this.#tree !== undefined) this.#stepTree(this.#tree, event);
+      // The actor has no children now, so the child for which this event is meant has stopped.
+      else if (this.#knownTree !== undefined && destinationOf(event) !== undefined) return;
+      else if (event.type !== RESTORED) this.#transition(event);
       else withoutWildcards(this.snapshot, event, () => this.#transition(event));
     });
   }
@@ -267,7 +298,7 @@ export class MachineStepper {
   sendDelayed(timer: Timer): Step {
     const { event, invoke, attempt } = timer;
     return this.#run(() => {
-      if (attempt === 'next') this.#startAttempt(this.invokeWithId(invoke) as Invoke);
+      if (attempt === 'next') this.#startAttempt(this.invokeOf(timer) as Invoke);
       else if (invoke !== undefined) this.#sendToInvoke(invoke, { event });
       else this.#send(timer as Receiver, event);
     });
@@ -302,9 +333,15 @@ export class MachineStepper {
   }
 
   /** Replaces all data with an earlier copy of it. The timers and invokes keep running. */
-  replaceData({ snapshot, timers, invokes }: ActorState): void {
-    this.snapshot = Object.assign(snapshot, { children: this.snapshot.children });
-    this.reviveSelf(snapshot.context);
+  replaceData(state: ActorState): void {
+    const { snapshot, timers, invokes } = state;
+    const replaced = childTableOf(this.snapshot);
+    const children = { ...this.snapshot.children, ...Object.fromEntries(childRefsIn(snapshot)) };
+    const { context, output } = snapshot;
+    // The caller of a step may already hold the snapshot, so `encode` needs the same object.
+    Object.assign(this.snapshot, { context, output, children });
+    if (replaced !== undefined) setChildTable(this.snapshot, childTableOf(snapshot));
+    this.#revive(state, replaced);
     for (const [at, timer] of [...this.timers.values()].entries()) Object.assign(timer, timers[at]);
     for (const [at, invoke] of [...this.#invokes.keys()].entries())
       invoke.input = invokes[at]?.input;
@@ -320,9 +357,8 @@ export class MachineStepper {
     const { cluster } = this.#options.host;
     const record = encodeRecord(state, headerBytes, cluster, () => (hasNewError = true));
     if (!hasNewError) return record;
-    const { context, output, timers, invokes } = readRecord(record);
-    const snapshot = Object.assign(this.snapshot, { context, output });
-    this.replaceData({ snapshot, timers, invokes });
+    const stored = readRecord(record);
+    this.replaceData(stateOf(stored, { ...this.snapshot, context: stored.context }));
     return record;
   }
 
@@ -332,6 +368,7 @@ export class MachineStepper {
     const address = nameOfPeer(self);
     visitObjects(value, (object) => {
       if (nameOfPeer(object) !== address || 'send' in object || Object.isFrozen(object)) return;
+      if (isChildRef(object)) return;
       // The copy may be a result of `member`, which must still create the member when passed on.
       const { $mayCreate: _, ...members } = Object.getOwnPropertyDescriptors(self);
       Object.defineProperties(object, members);
@@ -342,7 +379,7 @@ export class MachineStepper {
   takeTimer(name: string): Timer {
     const timer = this.timers.get(name) as Timer;
     this.#timers.delete(name);
-    this.#timers.release(timer.id);
+    this.#timers.release(timer.id, timer.owner);
     return timer;
   }
 
@@ -350,14 +387,34 @@ export class MachineStepper {
     return this.#invokes.has(invoke);
   }
 
-  invokeWithId(id: unknown): Invoke | undefined {
-    for (const invoke of this.#invokes.keys()) if (invoke.id === id) return invoke;
+  /** Returns the pending invoke to which a timer belongs. */
+  invokeOf(timer: Pick<Timer, 'invoke' | 'child'>): Invoke | undefined {
+    for (const invoke of this.#invokes.keys()) if (isInvokeOf(timer, invoke)) return invoke;
     return undefined;
   }
 
+  /** Returns the child that receives the events of an invoke. Undefined stands for the root. */
+  parentOf({ child }: Invoke): ChildRef | undefined {
+    if (child === undefined) return undefined;
+    const { byNumber } = childTableOf(this.snapshot) ?? {};
+    return byNumber?.get(byNumber.get(child)?.parent ?? ROOT)?.ref;
+  }
+
+  /** The running children that have a `systemId`, by that name. */
+  namedChildren(): Record<string, ChildRef> {
+    const named = this.#knownTree?.children.all().filter((it) => it.systemId !== undefined);
+    return Object.fromEntries(named?.map(({ systemId, ref }) => [systemId, ref]) ?? []);
+  }
+
+  /** Whether the event is a message for a child that has stopped. */
+  isForStoppedChild({ type, to }: AnyEventObject): boolean {
+    if (type !== FOR_CHILD || !isChildRef(to)) return false;
+    return this.#knownTree?.children.find(to)?.phase !== 'running';
+  }
+
   /** Returns the name of the timer that starts or ends an attempt of the invoke. */
-  attemptTimerOf({ id }: Invoke, kind: NonNullable<Timer['attempt']>): string | undefined {
-    return this.#timers.ofInvoke(id).find(([, { attempt }]) => attempt === kind)?.[0];
+  attemptTimerOf(invoke: Invoke, kind: NonNullable<Timer['attempt']>): string | undefined {
+    return this.#timers.ofInvoke(invoke).find(([, { attempt }]) => attempt === kind)?.[0];
   }
 
   /** Removes an invoke that has settled. With `retries`, the step for its outcome does that. */
@@ -368,14 +425,29 @@ export class MachineStepper {
   }
 
   /** The error of an attempt whose `timeout` timer has fired. */
-  timeoutOf({ invoke }: Timer): Error {
-    return attemptTimeout(
-      policyOf(this.#options.spec, this.invokeWithId(invoke) as Invoke) as RetryPolicy,
-    );
+  timeoutOf(timer: Timer): Error {
+    const invoke = this.invokeOf(timer) as Invoke;
+    return attemptTimeout(policyOf(this.#options.spec, invoke) as RetryPolicy);
   }
 
   get #where(): string {
     return `the actor '${this.#options.name}'`;
+  }
+
+  get #rootScope(): ActorScope {
+    return (this.#tree?.root as ActorScope | undefined) ?? this.#scope;
+  }
+
+  /** Gives the references in decoded data their methods. `replaced` has the same children. */
+  #revive({ snapshot, timers, invokes }: ActorState, replaced?: ChildTable): void {
+    this.reviveSelf(snapshot.context);
+    if (!this.#declaresChildren && childTableOf(snapshot) === undefined) return;
+    const children = [...(childTableOf(snapshot)?.byNumber.values() ?? [])];
+    for (const child of children) {
+      const earlier = replaced?.byNumber.get(child.ref.$child);
+      this.#knownTree?.bind(child, earlier && scopeOf(earlier.ref));
+    }
+    this.reviveSelf([timers, invokes, children.map((it) => dataOf(it.snapshot))]);
   }
 
   /** Call this before each change to the map of invokes. */
@@ -391,6 +463,7 @@ export class MachineStepper {
     this.#microsteps = 0;
     this.hasTakenTransition = false;
     this.hasUnhandledError = false;
+    if (this.#declaresChildren || childTableOf(this.snapshot) !== undefined) this.#openTree();
     try {
       const complete = (): void => this.#complete(begin);
       if (this.#withCopies === undefined) refusingUnknownDelays(complete);
@@ -398,8 +471,11 @@ export class MachineStepper {
     } catch (error) {
       this.#ownEvents.length = 0;
       this.#deferredEvents = undefined;
+      this.#firstActions = undefined;
+      this.#tree?.abort();
       throw this.#explained(error);
     } finally {
+      this.#tree = undefined;
       this.#effects = undefined;
       this.#earlySends = undefined;
     }
@@ -409,7 +485,7 @@ export class MachineStepper {
   /** Continues the step until the machine has handled its own events. */
   #complete(begin: () => void): void {
     begin();
-    while (this.snapshot.status === 'active') {
+    while (this.#tree === undefined && this.snapshot.status === 'active') {
       if (this.#deferredEvents !== undefined) {
         for (const event of this.#deferredEvents) this.#ownEvents.push(event);
         this.#deferredEvents = undefined;
@@ -418,11 +494,86 @@ export class MachineStepper {
       if (event === undefined) break;
       this.#transition(withSender(plainEvent(event), this.#options.name));
     }
+    if (this.#tree !== undefined) this.snapshot = this.#tree.close();
     if (this.snapshot.status === 'active') return;
     this.#cancelTimers([...this.timers]);
     // After `rollBack`, the next step must not handle the events that a final step has left.
     this.#ownEvents.length = 0;
     this.#deferredEvents = undefined;
+  }
+
+  /** Lets the tree take the current step, or the rest of it once the first child appears. */
+  #openTree(): Tree {
+    this.#knownTree ??= this.#createTree();
+    const tree = this.#knownTree;
+    const { root } = tree;
+    const firstActions = this.#firstActions;
+    this.#tree = tree;
+    tree.open(firstActions === undefined ? this.snapshot : undefined);
+    root.isNew = root.isBusy = firstActions !== undefined;
+    for (const action of firstActions?.splice(0) ?? []) tree.execute(root, action, false);
+    return tree;
+  }
+
+  #stepTree(tree: Tree, input: AnyEventObject): void {
+    const destination = destinationOf(input);
+    const receive = (): void => tree.receive(input, destination);
+    try {
+      if (input.type !== RESTORED || destination !== undefined) receive();
+      else withoutWildcards(this.snapshot, input, receive);
+    } catch (error) {
+      // A child's `onDone` may have thrown. Its promise has succeeded, and must not run again.
+      this.hasUnhandledError &&= 'error' in input && input['error'] === error;
+      throw error;
+    }
+  }
+
+  /** XState announces each actor that it constructs. */
+  #adopt(actor: Actor): void {
+    const isOwn = actor._parent === (this.#scope.self as unknown);
+    if (isOwn && isFlatInvoke(this.#options.spec.machine, actor)) return;
+    if (this.#effects === undefined) throw usage('spawn works only while its assign is running');
+    (this.#tree ?? this.#openTreeInTransition()).adopt(actor);
+  }
+
+  /** The root may already have sent events to itself. */
+  #openTreeInTransition(): Tree {
+    const tree = this.#openTree();
+    tree.root.isBusy = true;
+    for (const event of this.#ownEvents.splice(0)) tree.sendToSelf(event);
+    for (const event of this.#deferredEvents ?? []) tree.root.defer(() => tree.sendToSelf(event));
+    this.#deferredEvents = undefined;
+    return tree;
+  }
+
+  #createTree(): Tree {
+    const { self, system, logger } = this.#scope;
+    const jobOf = (child: number) => this.#invokes.keys().find((it) => it.child === child);
+    return new Tree({
+      ...this.#options,
+      self: self as unknown as Peer,
+      system,
+      logger,
+      snapshot: () => this.snapshot,
+      transition: (event) => this.#transition(event),
+      perform: (action, owner) => this.#perform(action, owner),
+      delay: (params, fields) => this.#delay(params, fields),
+      startJob: (invoke) => this.#invoke(invoke, {} as Actor),
+      sendToJob: (child, event) => {
+        const invoke = jobOf(child);
+        if (invoke !== undefined) this.#effects?.push({ type: 'sendToInvoke', invoke, event });
+      },
+      cancelWorkOf: (child) => {
+        const invoke = jobOf(child);
+        if (invoke !== undefined) this.#stopInvoke(invoke);
+        this.#cancelTimers(this.#timers.ofChild(child));
+      },
+      pendingWork: () => [[...this.timers.values()], [...this.#invokes.keys()]],
+      noteStep: (child, event, snapshot) => {
+        this.#countMicrostep();
+        this.#effects?.push({ type: 'childMicrostep', child, event, snapshot, transitions: [] });
+      },
+    });
   }
 
   #explained(error: unknown): Error {
@@ -436,12 +587,16 @@ export class MachineStepper {
     // XState looks for a child or a parent if the target of `sendTo` is a string.
     const [, target] = /^Unable to send event to actor '(.*?)'/.exec(error.message) ?? [];
     if (target === undefined || namesInvoke(machine, target)) return error;
-    const feature = target === '#_parent' ? 'sendParent' : 'sendTo or forwardTo without peer()';
+    // The target may be a spawned child that has stopped.
+    const isPeer = this.#options.host.names.actors.has(target);
+    if (this.#tree !== undefined && !isPeer && target !== '#_parent') return error;
+    const feature =
+      target === '#_parent' ? 'sendParent without a parent' : 'sendTo or forwardTo without peer()';
     return unsupported(feature, this.#where);
   }
 
   #transition(event: AnyEventObject): void {
-    const next = transition(this.#options.spec.machine, this.snapshot, event, this.#scope);
+    const next = transition(this.#options.spec.machine, this.snapshot, event, this.#rootScope);
     // A wrapper of the machine may handle the event itself, and then XState reports no microstep.
     this.hasTakenTransition ||= next !== this.snapshot;
     this.#enter(next);
@@ -455,14 +610,19 @@ export class MachineStepper {
   }
 
   #execute(action: Action): void {
-    const { type, info, params, exec } = action;
-    if (this.#firstActions !== undefined) this.#firstActions.push(action);
-    else if (type === 'xstate.sendTo') this.#sendTo(params as SendParams);
+    if (this.#tree !== undefined) this.#tree.execute(this.#tree.root, action, true);
+    else if (this.#firstActions !== undefined) this.#firstActions.push(action);
+    else this.#perform(action, undefined);
+  }
+
+  /** `owner` is the number of the child whose action it is. */
+  #perform({ type, info, params, exec }: Action, owner: number | undefined): void {
+    if (type === 'xstate.sendTo') this.#sendTo(params as SendParams, owner);
     // XState has already queued a `raise` without a delay.
     else if (type === 'xstate.raise') this.#delay(params as SendParams, { to: undefined });
     else if (type === 'xstate.cancel') {
       const { sendId } = params as { sendId: string };
-      this.#cancelTimers(this.#timers.cancellable(sendId));
+      this.#cancelTimers(this.#timers.cancellable(sendId, owner));
     } else if (type === 'xstate.emit') {
       const { event } = params as SendParams;
       const { cluster } = this.#options.host;
@@ -484,7 +644,7 @@ export class MachineStepper {
     result.catch((error) => host.reportRejection?.(name, action, error));
   }
 
-  #sendTo(params: SendParams): void {
+  #sendTo(params: SendParams, owner: number | undefined): void {
     const { name, spec, host } = this.#options;
     const { event, to: target } = params;
     if (target === this.#scope.self) {
@@ -496,22 +656,23 @@ export class MachineStepper {
       const { $mayCreate, $input: input } = target as Peer;
       let receiver: Receiver = $mayCreate === false ? { to, mayCreate: false } : { to };
       if (input !== undefined) receiver = { to, input };
-      if (params.delay === undefined) this.#send(receiver, event);
+      const message = isChildRef(target) ? messageForChild(target, event) : event;
+      if (params.delay === undefined) this.#send(receiver, message);
       else {
         // This reports a bad value now, and not when the timer fires.
-        this.#encode(receiver, event);
-        this.#delay(params, receiver);
+        this.#encode(receiver, message);
+        this.#delay({ ...params, event: message }, { ...receiver, ...(owner && { owner }) });
       }
     } else {
       const id = typeof target === 'string' ? target : (target as Partial<Actor>).id;
-      if (id === undefined || !namesInvoke(spec.machine, id)) {
+      if (id === undefined || (owner === undefined && !namesInvoke(spec.machine, id))) {
         throw unsupported('sendTo or forwardTo without peer()', this.#where);
       }
       // The running child has another parent than the one in the snapshot.
       const { _parent: parent = this.#scope.self } = target as Partial<Actor>;
       if (parent !== this.#scope.self)
         throw unsupported("an invoke's self as a target", this.#where);
-      this.#sendToInvoke(id, params);
+      this.#sendToInvoke(id, params, owner);
     }
   }
 
@@ -530,13 +691,13 @@ export class MachineStepper {
     return payload;
   }
 
-  #sendToInvoke(id: string, params: SendParams): void {
+  #sendToInvoke(id: string, params: SendParams, owner?: number): void {
     const { event, to: target = this.snapshot.children[id] } = params;
     const [invoke] = [...this.#invokes].find(([, child]) => child === target) ?? [];
     if (invoke === undefined) {
       this.#earlySends ??= [];
       this.#earlySends.push({ ...params, to: target, invoke: id });
-    } else if (!this.#delay(params, { to: undefined, invoke: id })) {
+    } else if (!this.#delay(params, { to: undefined, invoke: id, ...(owner && { owner }) })) {
       this.#effects?.push({ type: 'sendToInvoke', invoke, event });
     }
   }
@@ -544,12 +705,12 @@ export class MachineStepper {
   /** Sets a timer for the event. Returns false if the event has no delay. */
   #delay(
     { event, id, delay }: SendParams,
-    receiver: Pick<Timer, 'to' | 'invoke' | 'mayCreate' | 'input'>,
+    receiver: Pick<Timer, 'to' | 'invoke' | 'mayCreate' | 'input' | 'owner' | 'child'>,
   ): boolean {
     const isAfter = id === event.type && id.startsWith('xstate.after.');
     if (delay === undefined && !isAfter) return false;
     const delayMicros = delayMicrosOf(event.type, delay);
-    this.#timers.release(id);
+    this.#timers.release(id, receiver.owner);
     this.#setTimer({ event, delayMicros, id, ...receiver, isCancellable: id !== undefined });
     return true;
   }
@@ -582,9 +743,9 @@ export class MachineStepper {
 
   /** XState implements `invoke` with `spawnChild`. The child itself never starts. */
   #startChild({ id, src, input, actorRef }: Invoke & { readonly actorRef: Actor }): void {
-    if (!invokesOf(this.#options.spec.machine).some((it) => it.id === id && it.src === src)) {
-      throw unsupported('spawnChild', this.#where);
-    }
+    if (actorRef === undefined) throw unimplemented('actor logic', src, this.#where);
+    if (kindOf(actorRef.logic) !== 'job')
+      throw unsupported('children of an unknown version of XState', this.#where);
     this.#invoke({ id, src, input }, actorRef);
     const early = this.#earlySends ?? [];
     const isForChild = ({ to }: SendParams): boolean => to === id || to === actorRef;
@@ -617,26 +778,29 @@ export class MachineStepper {
     this.#setAttemptTimer(invoke, 'timeout', timeoutMs);
   }
 
-  #setAttemptTimer({ id }: Invoke, attempt: 'next' | 'timeout', delayMs: number): void {
+  #setAttemptTimer({ id, child }: Invoke, attempt: 'next' | 'timeout', delayMs: number): void {
     const event = { type: (attempt === 'next' ? 'conclave.retry.' : ATTEMPT_TIMEOUT) + id };
     const delayMicros = delayMicrosOf(event.type, delayMs);
     const fixed = { id: undefined, to: undefined, isCancellable: false };
-    this.#setTimer({ event, delayMicros, ...fixed, invoke: id, attempt });
+    this.#setTimer({ event, delayMicros, ...fixed, invoke: id, attempt, ...(child && { child }) });
   }
 
   /**
    * Ends the attempt whose outcome the event is, if its promise has `retries`. Returns true if
    * another attempt follows, so that the machine must not get the event.
    */
-  #retries({ type, actorId, error }: AnyEventObject): boolean {
+  #retries(input: AnyEventObject): boolean {
+    const { type, actorId, error } = input;
+    if (!type.startsWith('xstate.')) return false;
     const { name, spec, host } = this.#options;
-    const invoke = type.startsWith('xstate.') ? this.invokeWithId(actorId) : undefined;
+    const { to, isOutcome = to === undefined } = destinationOf(input) ?? {};
+    const invoke = isOutcome ? this.invokeOf({ invoke: actorId, child: to as number }) : undefined;
     const policy = invoke && policyOf(spec, invoke);
     if (invoke === undefined || policy === undefined) return false;
     const child = this.#invokes.get(invoke);
     this.#unshare();
     this.#invokes.delete(invoke);
-    this.#cancelTimers(this.#timers.ofInvoke(invoke.id).filter(([, it]) => it.attempt));
+    this.#cancelTimers(this.#timers.ofInvoke(invoke).filter(([, it]) => it.attempt));
     if (!type.startsWith('xstate.error.')) return false;
     const { attempt = 1, outcome: _, ...kept } = invoke;
     const delayMs = retryDelayMs(policy, { attempt, error }, (problem, cause) => {
@@ -644,6 +808,7 @@ export class MachineStepper {
     });
     if (delayMs === undefined) return false;
     const next = { ...kept, attempt: attempt + 1 };
+    if (invoke.logic !== undefined) defineHidden(next, { logic: invoke.logic });
     this.#invokes.set(next, child);
     this.#setAttemptTimer(next, 'next', delayMs);
     return true;
@@ -668,25 +833,41 @@ export class MachineStepper {
 
   #stopChild(stopped: unknown): void {
     if (nameOfPeer(stopped) !== undefined) throw usage('stopChild cannot stop another actor');
-    for (const [invoke, child] of this.#invokes) {
-      if (child !== stopped) continue;
-      this.#unshare();
-      this.#invokes.delete(invoke);
-      this.#effects?.push({ type: 'stopInvoke', invoke });
-      this.#cancelTimers(this.#timers.ofInvoke(invoke.id));
-    }
+    for (const [invoke, child] of this.#invokes) if (child === stopped) this.#stopInvoke(invoke);
   }
 
-  #inspect({ type, event, snapshot, _transitions: transitions = [] }: Inspection): void {
-    if (type !== '@xstate.microstep') return;
-    if (++this.#microsteps > MICROSTEPS_MAX) {
-      const advice = "look for a cycle of 'always' transitions, raised events or events to self";
-      throw usage(`${this.#where} took ${MICROSTEPS_MAX} transitions in one step; ${advice}`);
+  #stopInvoke(invoke: Invoke): void {
+    this.#unshare();
+    this.#invokes.delete(invoke);
+    this.#effects?.push({ type: 'stopInvoke', invoke });
+    this.#cancelTimers(this.#timers.ofInvoke(invoke));
+  }
+
+  #inspect(inspection: Inspection): void {
+    const { type, actorRef, _transitions: transitions = [] } = inspection;
+    if (type !== '@xstate.microstep') {
+      if (type === '@xstate.actor') this.#adopt(actorRef);
+      return;
     }
-    this.#options.host.onMicrostep?.(event as AnyEventObject, transitions);
+    const { event, snapshot } = inspection as Required<Inspection>;
+    const tree = this.#tree;
+    const child = tree && isChildRef(actorRef) ? tree.children.get(actorRef.$child) : undefined;
+    this.#countMicrostep();
+    this.#options.host.onMicrostep?.(event, transitions, child?.path);
     if (transitions.length === 0) return;
     this.hasTakenTransition ||= transitions.some(hasEffect);
-    this.#effects?.push({ type: 'microstep', snapshot: snapshot as never, transitions });
+    this.#effects?.push(
+      child === undefined
+        ? { type: 'microstep', snapshot: snapshot as AnyMachineSnapshot, transitions }
+        : { type: 'childMicrostep', child, event, snapshot, transitions },
+    );
+  }
+
+  #countMicrostep(): void {
+    if (++this.#microsteps <= MICROSTEPS_MAX) return;
+    const cycles = "'always' transitions, raised events, or events to self, a child or a parent";
+    const problem = `${this.#where} took ${MICROSTEPS_MAX} transitions in one step`;
+    throw usage(`${problem}; look for a cycle of ${cycles}`);
   }
 
   #refusing(feature: Parameters<typeof unsupported>[0]): () => never {
@@ -697,11 +878,21 @@ export class MachineStepper {
 
   #createScope(): object {
     const { name, host } = this.#options;
+    // A child is a real `Actor` only if XState has not announced it. It must not start then.
+    const unannounced = this.#refusing('children of an unknown version of XState');
     const system = {
-      get: peer,
-      getAll: () => Object.fromEntries([...host.names.actors].map((it) => [it, peer(it)])),
+      get: (id: string): unknown => {
+        const isTree = this.#declaresChildren || this.#tree || childTableOf(this.snapshot);
+        return isTree ? this.#knownTree?.lookUp(id) : peer(id);
+      },
+      getAll: () => {
+        const peers = [...host.names.actors].map((it) => [it, peer(it)]);
+        return { ...Object.fromEntries(peers), ...this.namedChildren() };
+      },
       _bookId: () => name,
-      _set: this.#refusing('systemId'),
+      _register: unannounced,
+      _set: (systemId: string, ref: ChildRef) => this.#tree?.register(systemId, ref),
+      _unregister: (ref: ChildRef) => this.#tree?.unregister(ref),
       _sendInspectionEvent: (inspection: Inspection) => this.#inspect(inspection),
     };
     const external = this.#refusing('self.subscribe(), self.on() or self.stop()');
@@ -714,6 +905,7 @@ export class MachineStepper {
       getSnapshot: () => this.snapshot,
       send: (event: AnyEventObject): void => {
         if (this.#effects === undefined) this.#options.sendLate(event);
+        else if (this.#tree !== undefined) this.#tree.sendToSelf(event);
         else this.#ownEvents.push(event);
       },
       subscribe: external,
@@ -729,7 +921,7 @@ export class MachineStepper {
       sessionId: name,
       logger: (...values: unknown[]) => host.log(name, ...values),
       // Only `spawn` defers work without passing through the executor.
-      defer: this.#refusing('spawn'),
+      defer: (work: () => void) => (this.#tree?.root.defer ?? unannounced)(work),
       actionExecutor: (action: Action) => this.#execute(action),
     };
   }
@@ -743,6 +935,16 @@ export function delayMicrosOf(eventType: string, delay: unknown): Micros {
     throw usage(`the delay of '${eventType}' is ${given}; use a number of milliseconds`);
   }
   return Math.min(Math.max(0, Math.round(delay * 1000)), DELAY_MICROS_MAX);
+}
+
+function isInvokeOf(timer: Pick<Timer, 'invoke' | 'child'>, { id, child }: Invoke): boolean {
+  return timer.invoke === id && timer.child === child;
+}
+
+/** The root of the receiving actor passes the event on to its child. */
+function messageForChild(to: ChildRef, event: AnyEventObject): AnyEventObject {
+  assertEvent(event);
+  return { type: FOR_CHILD, to, event };
 }
 
 function hasEffect({ target, actions }: AnyTransitionDefinition): boolean {

@@ -25,13 +25,26 @@ import {
   type SnapshotData,
   snapshotOf,
 } from '../../../runtime/xstate/snapshots.js';
+import { childTableOf } from '../child-table.js';
+import type { LogicName } from '../logics.js';
 import { assertNoEarlyInput } from '../messaging/creation.js';
 import { LOSSLESS } from '../messaging/messages.js';
 import { declaredWork } from './declared-work.js';
+import {
+  attachChildren,
+  type ChildMachineRecord,
+  type ChildRecord,
+  childRecordsOf,
+  type StoredTree,
+  storedTreeOf,
+} from './tree-records.js';
 
 const RECORD_VERSION = 1;
 /** The same format with `CodeVersion.isBinding` in its first byte. See also `rows.ts`. */
 const BINDING_RECORD_VERSION = 3;
+/** These two have a `tree`, which release 0.10.0 would ignore. From cluster version 8. */
+const TREE_RECORD_VERSION = 5;
+const BINDING_TREE_RECORD_VERSION = 6;
 /**
  * The errors that were read from records. They are written back whole, because a record from before
  * cluster version 7 may have errors with nested data, on which the machine relies.
@@ -68,6 +81,10 @@ export interface Timer {
   dueMs?: number;
   /** For `retries`: the timer starts the next attempt of `invoke`, or ends its present one. */
   readonly attempt?: 'next' | 'timeout';
+  /** The number of the child that has set the timer. Only that child can cancel it by its `id`. */
+  readonly owner?: number;
+  /** The number of the child that receives the event, or with `attempt`, `Invoke.child`. */
+  readonly child?: number;
 }
 
 /** How an invoke has ended. */
@@ -77,10 +94,8 @@ export type Outcome = { readonly output: unknown } | { readonly error: unknown }
 export type StoredOutcome = Outcome | { readonly unstorable: string };
 
 /** An invoked promise, callback or observable whose end the machine has not handled. */
-export interface Invoke {
+export interface Invoke extends LogicName {
   readonly id: string;
-  /** The name of the logic. XState generates one for inline logic. */
-  readonly src: string;
   input: unknown;
   /** Set if the promise has settled, and must not run again. From cluster version 7. */
   outcome?: StoredOutcome;
@@ -90,6 +105,10 @@ export interface Invoke {
   readonly attempt?: number;
   /** Only under a `concurrency` limit: the Unix time at which the machine entered its state. */
   sinceMs?: number;
+  /** Its number in the table of children. Without one, a state of the root declares the invoke. */
+  readonly child?: number;
+  /** With `child`: whether the parent gets its snapshots. */
+  readonly isSynced?: boolean;
 }
 
 /** The code that has created a state, or has last migrated it. */
@@ -101,6 +120,7 @@ export interface CodeVersion {
 }
 
 export interface ActorState {
+  /** `childTableOf(snapshot)` has the children. */
   readonly snapshot: AnyMachineSnapshot;
   readonly timers: readonly Timer[];
   readonly invokes: readonly Invoke[];
@@ -129,7 +149,12 @@ export interface ActorRecord
   fields?: string;
   /** Set if the code that wrote the record has itself entered exclusive states together. */
   overlaps?: true;
+  /** The children. Their timers and invokes are in the lists of the actor. */
+  tree?: StoredTree;
 }
+
+/** The stored state of one machine: a root or a child. */
+type MachineRecord = ActorRecord | ChildMachineRecord;
 
 /** Whether a timer keeps its due time across restarts. */
 export function keepsDeadlines(spec: { persist?: boolean; keepDeadlines?: boolean }): boolean {
@@ -157,7 +182,7 @@ export function encodeRecord(
   cluster?: ClusterVersionSource,
   onCopiedError?: () => void,
 ): Uint8Array {
-  const format = state.version?.isBinding ? BINDING_RECORD_VERSION : RECORD_VERSION;
+  const format = formatOf(state.snapshot, state.version);
   const problem = 'cannot store the state of a persistent actor';
   const data = recordOf(state);
   assertNoEarlyInput(data, cluster);
@@ -189,7 +214,7 @@ export function encodeSnapshot(
 ): Uint8Array {
   const record = recordOf({ timers: [], invokes: [], ...work, snapshot });
   return withVersion(
-    RECORD_VERSION,
+    formatOf(snapshot, undefined),
     encodeStructured(record, forCluster(READ_ONLY, cluster), encodeInPool),
   );
 }
@@ -201,7 +226,7 @@ export function encodeSnapshot(
 export function decodeRecord(bytes: Uint8Array, machine: AnyStateMachine): ActorState {
   const record = readRecord(bytes);
   const found = snapshotOf(machine, { ...record, children: {} });
-  const problem = stateMismatchOf(record, machine, found);
+  const problem = stateMismatchOf(record, machine, found) ?? treeMismatchOf(record, machine);
   if (problem !== undefined) throw unloadable('INCOMPATIBLE', problem);
   const snapshot = found as AnyMachineSnapshot;
   if (hasSameWork(record, snapshot)) return stateOf(record, snapshot);
@@ -210,16 +235,23 @@ export function decodeRecord(bytes: Uint8Array, machine: AnyStateMachine): Actor
 
 /** Throws `DATA_VERSION`. */
 export function readRecord(bytes: Uint8Array): ActorRecord {
-  if (bytes[0] !== RECORD_VERSION && bytes[0] !== BINDING_RECORD_VERSION) {
+  const format = bytes[0];
+  const isBinding = format === BINDING_RECORD_VERSION || format === BINDING_TREE_RECORD_VERSION;
+  if (!isBinding && format !== RECORD_VERSION && format !== TREE_RECORD_VERSION) {
     throw unloadable('DATA_VERSION', 'a later release or another kind of actor has written it');
   }
   const record = decodeStructured(bytes.subarray(1), wholeErrors) as ActorRecord;
-  if (bytes[0] === BINDING_RECORD_VERSION) record.isBinding = true;
+  if (isBinding) record.isBinding = true;
   return record;
 }
 
-/** `snapshot` has the record's states. */
-export function stateOf(record: ActorRecord, snapshot: AnyMachineSnapshot): ActorState {
+/** `snapshot` has the record's states, and gets its children. `machine` has their logic. */
+export function stateOf(
+  record: ActorRecord,
+  snapshot: AnyMachineSnapshot,
+  machine = snapshot.machine,
+): ActorState {
+  if (record.tree !== undefined) attachChildren(snapshot, record.tree, machine);
   const { timers, invokes, output, finishedMs, fields, version: name, isBinding = false } = record;
   const version = name !== undefined || isBinding ? { name, isBinding } : undefined;
   Object.assign(snapshot, { output });
@@ -255,7 +287,15 @@ function recordOf(state: ActorState): ActorRecord {
   if (state.input !== undefined) record.input = state.input;
   if (record.order.length + record.history.length > 0 && hasOverlap(snapshot))
     record.overlaps = true;
+  const table = childTableOf(snapshot);
+  if (table !== undefined) record.tree = storedTreeOf(snapshot, table);
   return record;
+}
+
+function formatOf(snapshot: AnyMachineSnapshot, version: CodeVersion | undefined): number {
+  const isFlat = childTableOf(snapshot) === undefined;
+  if (version?.isBinding) return isFlat ? BINDING_RECORD_VERSION : BINDING_TREE_RECORD_VERSION;
+  return isFlat ? RECORD_VERSION : TREE_RECORD_VERSION;
 }
 
 function withVersion(version: number, body: Uint8Array): Uint8Array {
@@ -267,7 +307,7 @@ function withVersion(version: number, body: Uint8Array): Uint8Array {
 
 /** Returns undefined if the machine has the record's states and histories. */
 export function stateMismatchOf(
-  record: ActorRecord,
+  record: MachineRecord,
   machine: AnyStateMachine,
   snapshot: AnyMachineSnapshot | undefined,
 ): string | undefined {
@@ -284,16 +324,41 @@ export function stateMismatchOf(
   return undefined;
 }
 
-export function hasSameWork(record: ActorRecord, snapshot: AnyMachineSnapshot): boolean {
+/** Returns undefined if each running child can continue with the machine's logic as it is. */
+export function treeMismatchOf(
+  { tree }: ActorRecord,
+  machine: AnyStateMachine,
+): string | undefined {
+  if (tree === undefined) return undefined;
+  for (const child of childRecordsOf(tree, machine)) {
+    // Only the snapshots of an actor without `persist` have logic without a name.
+    if (child.src === undefined) return undefined;
+    const problem = child.phase === 'running' ? childMismatchOf(child) : undefined;
+    if (problem !== undefined) return `in its child '${child.path.join('/')}', ${problem}`;
+  }
+  return undefined;
+}
+
+function childMismatchOf({ kind, src, logic, state }: ChildRecord): string | undefined {
+  if (logic === undefined) return `the logic '${src}' was removed, or is of another kind now`;
+  if (kind !== 'machine') return undefined;
+  const record = state as ChildMachineRecord;
+  const snapshot = snapshotOf(logic as AnyStateMachine, { ...record, children: {} });
+  const problem = stateMismatchOf(record, logic as AnyStateMachine, snapshot);
+  if (problem !== undefined || snapshot === undefined) return problem;
+  return hasSameWork(record, snapshot) ? undefined : workMismatchOf(record, snapshot);
+}
+
+export function hasSameWork(record: MachineRecord, snapshot: AnyMachineSnapshot): boolean {
   return record.status === 'done' || declaredWork(snapshot) === record.declared;
 }
 
-export function workMismatchOf(record: ActorRecord, snapshot: AnyMachineSnapshot): string {
+export function workMismatchOf(record: MachineRecord, snapshot: AnyMachineSnapshot): string {
   const change = `changed from [${record.declared}] to [${declaredWork(snapshot)}]`;
   return `the timers, invokes or final states of ${stateText(record)} ${change}`;
 }
 
-function stateText({ value }: ActorRecord): string {
+function stateText({ value }: MachineRecord): string {
   return `the state '${leavesOf(value).join(', ')}'`;
 }
 

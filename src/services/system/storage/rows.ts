@@ -3,6 +3,7 @@
  * the last record of a key counts. The first byte of a record gives its type:
  *
  *     1 or 3   the state of a named actor: the whole record is that of `records.ts`
+ *     5 or 6   the same for a named actor with children. From cluster version 8.
  *     2        length of the key (two bytes) | escaped key of a member | record of `records.ts`
  *     4        length of the key (two bytes) | key | a value of the links (`link-rows.ts`)
  *
@@ -13,7 +14,7 @@
 import type { Address } from '../../../../actors/ports.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 
-const ACTOR_ROWS = [1, 3];
+const ACTOR_ROWS = [1, 3, 5, 6];
 const MEMBER_ROW = 2;
 const LINK_ROW = 4;
 const TYPE_MASK = 0x3f;

@@ -5,9 +5,10 @@ import {
   type AnyStateMachine,
   createEmptyActor,
 } from 'xstate';
-import { type Actor, catalogOf, newActor } from '../../../runtime/xstate/internals.js';
+import { type Actor, newActor } from '../../../runtime/xstate/internals.js';
 import type { KeyedActor } from '../../../runtime/xstate/invoke-key.js';
 import type { InvokeListener, RunningInvoke } from '../host.js';
+import { logicOf } from '../logics.js';
 import type { Invoke } from '../storage/records.js';
 import { hasOnSnapshot, isPromise, unsupported } from '../supported.js';
 import type { CrashListener, InvokeCrashes } from './invoke-crashes.js';
@@ -24,8 +25,8 @@ export function startInvoke(
   listener: InvokeListener,
   { report, crashes }: InvokeFailures,
 ): RunningInvoke {
-  const { id, src, input } = invoke;
-  const logic = catalogOf(machine).get(src) as AnyActorLogic;
+  const { id, input } = invoke;
+  const logic = logicOf(machine, invoke) as AnyActorLogic;
   let isStopped = false;
   const onCleanupError = (error: unknown): void => report(`the cleanup of '${id}' threw`, error);
   const crashListener: CrashListener = {
@@ -64,6 +65,9 @@ export function startInvoke(
   };
   const refused = { getSnapshot: refuse, subscribe: refuse, on: refuse };
   const { system } = createEmptyActor();
+  const getAll = () => listener.namedChildren?.() ?? {};
+  const get = (name: string) => (Object.hasOwn(getAll(), name) ? getAll()[name] : undefined);
+  Object.assign(system, { get, getAll });
   const parent = { system, _send: receive, send: receive, ...refused } as unknown as Actor;
   const syncSnapshot = hasOnSnapshot(machine, invoke);
   const child = newActor(logic, { id, input, parent, syncSnapshot });

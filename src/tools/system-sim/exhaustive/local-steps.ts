@@ -7,6 +7,7 @@ import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
+import { childTableOf } from '../../../services/system/child-table.js';
 import type { SystemFamily } from '../../../services/system/define.js';
 import { APPLICATION } from '../../../services/system/messaging/addresses.js';
 import {
@@ -337,7 +338,7 @@ export class LocalSteps {
     const fire = (name: string): Effect[] => {
       const pending = stepper.timers.get(name) as Timer;
       if (pending.attempt === 'timeout') {
-        const invoke = stepper.invokeWithId(pending.invoke) as Invoke;
+        const invoke = stepper.invokeOf(pending) as Invoke;
         return step(settleInvoke(stepper, invoke, { error: stepper.timeoutOf(pending) }));
       }
       const timer = stepper.takeTimer(name);
@@ -395,6 +396,9 @@ export class LocalSteps {
   }
 
   #localOf(actor: number, stepper: MachineStepper, randomSteps: number): Local {
+    if (childTableOf(stepper.snapshot) !== undefined) {
+      throw new UnsupportedModule(`'${this.#attempt.names[actor]}' has children`);
+    }
     // This copies new errors, and throws if the actor cannot store its state.
     if (this.#specOf(actor).persist) stepper.encode(stepper.state);
     const state = stepper.save();

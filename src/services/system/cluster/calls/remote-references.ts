@@ -1,7 +1,7 @@
 /** The application's references on a server of a cluster, which read from the active server. */
-import { type AnyStateMachine, createMachine, type StateValue } from 'xstate';
+import type { AnyStateMachine } from 'xstate';
 import type { Address } from '../../../../../actors/ports.js';
-import { snapshotOf } from '../../../../runtime/xstate/snapshots.js';
+import { anySnapshotOf } from '../../../../runtime/xstate/snapshots.js';
 import {
   type CalledDriver,
   type ReferenceOptions,
@@ -50,18 +50,7 @@ class RemoteReader extends SnapshotReader {
   /** During a deploy, the record may come from a version whose machine has other states. */
   protected override decodeRecord(bytes: Uint8Array): ActorState {
     const record = readRecord(bytes);
-    const stored = { ...record, children: {} };
-    const snapshot =
-      snapshotOf(this.machine, stored) ??
-      snapshotOf(createMachine({ id: record.machine, ...statesOf(record.value) }), stored);
-    return stateOf(record, Object.assign(snapshot as never, { status: record.status }));
+    const snapshot = Object.assign(anySnapshotOf(this.machine, record), { status: record.status });
+    return stateOf(record, snapshot, this.machine);
   }
-}
-
-/** The configuration of a machine that has exactly the states of this value. */
-function statesOf(value: StateValue): object {
-  const regions = Object.entries(typeof value === 'string' ? { [value]: {} } : value);
-  const states = Object.fromEntries(regions.map(([key, it = {}]) => [key, statesOf(it)]));
-  if (regions.length === 0) return {};
-  return regions.length === 1 ? { initial: regions[0]?.[0], states } : { type: 'parallel', states };
 }
