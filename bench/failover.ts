@@ -145,10 +145,10 @@ const CALM: Phase = {
 };
 
 const BUSY: Phase = {
-  weight: 3,
+  weight: 5,
   msMin: 15_000,
   run: trialPhase(inTurn, async (sandbox, context) => {
-    const subjects = await startAll([CASES.busy], sandbox, context);
+    const subjects = await startAll([CASES.busy, CASES.frozenBusy], sandbox, context);
     for (let core = 0; core < availableParallelism() / 2; core++) {
       sandbox.spawn([process.execPath, '--eval', 'for (;;);']);
     }
@@ -166,6 +166,14 @@ const AFTER_HICCUPS: Phase = {
     // Its hiccup is the shortest, so it starts first. Otherwise two trials would overlap.
     return [subjectOf(CASES.afterSlowSync, await start('conclave', sandbox, context)), ...paused];
   }),
+};
+
+const AFTER_SHORT_FREEZE: Phase = {
+  weight: 6,
+  msMin: ROUND_MS,
+  run: trialPhase(inRounds, (sandbox, context) =>
+    startAll([CASES.afterShortFreeze], sandbox, context),
+  ),
 };
 
 const AGAIN: Phase = {
@@ -205,7 +213,8 @@ async function loadRows(context: RunContext): Promise<Row[]> {
 
 function phasesOf({ isOverview, quick }: RunContext): Phase[] {
   if (isOverview) return [OVERVIEW];
-  return quick || !SENDS_SIGNALS ? [CALM] : [CALM, BUSY, AFTER_HICCUPS, AGAIN, OWN_SERVER];
+  if (quick || !SENDS_SIGNALS) return [CALM];
+  return [CALM, BUSY, AFTER_HICCUPS, AFTER_SHORT_FREEZE, AGAIN, OWN_SERVER];
 }
 
 /** The load counts toward the time budget, and gets at most a third of it. */
@@ -351,7 +360,7 @@ export const failover: Benchmark = {
   name: 'failover',
   description: 'longest gap in acknowledged writes when the leader fails, compared with etcd',
   options: [
-    durationOption(300, 24),
+    durationOption(420, 24),
     {
       name: 'trials',
       unit: 'trials',

@@ -42,11 +42,16 @@ const OVERVIEW: Readonly<Record<string, number>> = {
   election: 18,
   failover: 29,
 };
-/** With etcd, failover needs five trials of three systems. It also gets what `election` leaves. */
+/** With etcd, failover has three systems. It also gets what `election` leaves. */
 const OVERVIEW_WITH_ETCD: typeof OVERVIEW = { throughput: 30, election: 18, failover: 67 };
 /**
+ * A full overview makes this many trials of each failover, however long a slow machine needs. Fewer
+ * trials often give no verdict.
+ */
+const FAILOVER_TRIALS = 10;
+/**
  * One run of the overview plans to end `seconds` after the process started, which includes any
- * build. It stops a benchmark that is still running `graceSeconds` later.
+ * build. It stops a benchmark that is still running `graceSeconds` later, except for those trials.
  */
 const OVERVIEW_TIME = {
   full: { seconds: 83, graceSeconds: 5 },
@@ -302,6 +307,11 @@ function* withinOverviewTime(jobs: readonly Job[], request: BenchRequest): Gener
   const plan = hasEtcd ? OVERVIEW_WITH_ETCD : OVERVIEW;
   const weightOf = (job: Job): number => plan[job.benchmark.name] ?? 1;
   for (const [job, ms] of budget.divide(jobs, weightOf)) {
+    if (job.benchmark.name === 'failover' && !job.settings.quick && given === undefined) {
+      const options = { trials: FAILOVER_TRIALS, ...job.settings.options };
+      yield { ...job, settings: { ...job.settings, options } };
+      continue;
+    }
     const duration = Math.max(1, Math.round(ms / 1000 / runs));
     const options = { ...job.settings.options, duration };
     yield { ...job, settings: { ...job.settings, options }, deadline };

@@ -1,6 +1,6 @@
 /**
- * Measures a system on three processes, with callers in each: its rate, compared with durable
- * statecharts on three processes, and the gap in its calls after SIGKILL of the active server.
+ * Measures a system on three processes, with callers in each or over HTTP: its rate, compared with
+ * durable statecharts on three processes, and the gap after SIGKILL of the active server.
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
 import { durationOption } from './framework/options.js';
 import { summarise } from './framework/statistics.js';
+import { callOverHttp, HTTP_CONNECTIONS } from './peers/http-callers.js';
 import type { OrderCommand, OrderReport, OrderServerSetup } from './peers/order-server.js';
 import { freePorts, Sandbox, stop } from './systems/sandbox.js';
 
@@ -68,6 +69,16 @@ class Cluster {
     return { calls: total('calls'), cpuSeconds: total('cpuSeconds'), seconds };
   }
 
+  /** `cpuSeconds` is the CPU time of the busiest server, which limits a cluster of machines. */
+  async httpRound(ms: number, seed: number): ReturnType<Cluster['round']> {
+    const ports = (await this.#askAll({ type: 'reset' })).map((it) => it.httpPort);
+    const startMs = performance.now();
+    const calls = await callOverHttp({ ports, members: this.count, ms, seed });
+    const seconds = (performance.now() - startMs) / 1000;
+    const reports = await this.#askAll({ type: 'status' });
+    return { calls, cpuSeconds: Math.max(...reports.map((it) => it.cpuSeconds)), seconds };
+  }
+
   /** Kills the active server under load, and starts it again. Returns the longer gap of the two. */
   async failOver(seed: number): Promise<number> {
     await this.#askAll({ type: 'start', count: this.count, seed });
@@ -106,27 +117,53 @@ async function ask(child: ChildProcess, command: OrderCommand): Promise<OrderRep
   return report as OrderReport;
 }
 
-async function measureRates(clusters: readonly Cluster[], context: RunContext): Promise<Row[]> {
+type Round = Awaited<ReturnType<Cluster['round']>>;
+
+/** Runs the rounds of a load, and returns each cluster with the rounds after the warm-up. */
+async function inRounds(
+  clusters: readonly Cluster[],
+  load: 'round' | 'httpRound',
+  context: RunContext,
+): Promise<{ it: Cluster; rounds: Round[] }[]> {
   const ms = (1000 * context.option('duration')) / (clusters.length * (WARM_UP_ROUNDS + ROUNDS));
-  const results = clusters.map((it) => ({
-    it,
-    rounds: [] as Awaited<ReturnType<Cluster['round']>>[],
-  }));
+  const results = clusters.map((it) => ({ it, rounds: [] as Round[] }));
   for (let round = 1 - WARM_UP_ROUNDS; round <= ROUNDS; round++) {
     context.progress(round < 1 ? 'warm-up' : `round ${round} of ${ROUNDS}`);
     for (const { it: cluster, rounds } of results) {
-      const result = await cluster.round(ms, context.seed + WARM_UP_ROUNDS + round);
+      const result = await cluster[load](ms, context.seed + WARM_UP_ROUNDS + round);
       if (round >= 1) rounds.push(result);
     }
   }
+  return results;
+}
+
+/** The value of all rounds together, and that of each round. */
+function ratioOf(rounds: readonly Round[], of: keyof Round, to: keyof Round, scale = 1) {
+  const total = (field: keyof Round): number => rounds.reduce((sum, it) => sum + it[field], 0);
+  const samples = rounds.map((it) => (scale * it[of]) / it[to]);
+  return { value: (scale * total(of)) / total(to), samples };
+}
+
+async function measureHttp(clusters: readonly Cluster[], context: RunContext): Promise<Row[]> {
+  const results = await inRounds(clusters, 'httpRound', context);
+  return results.flatMap(({ it: { kind }, rounds }): Row[] => {
+    const name = `${NAMES[kind]}, HTTP`;
+    const cell = { case: 'over HTTP, with keys', column: '', group: NAMES[kind] };
+    const cpu = ratioOf(rounds, 'cpuSeconds', 'calls', 1e6);
+    return [
+      { name, unit: 'calls/s', ...ratioOf(rounds, 'calls', 'seconds'), cell },
+      { name: `${name}, CPU`, unit: 'µs', ...cpu, cell: { ...cell, column: 'busiest CPU' } },
+    ];
+  });
+}
+
+async function measureRates(clusters: readonly Cluster[], context: RunContext): Promise<Row[]> {
+  const results = await inRounds(clusters, 'round', context);
   return results.flatMap(({ it: { kind, count }, rounds }) => {
-    const total = (field: keyof (typeof rounds)[0]) =>
-      rounds.reduce((sum, it) => sum + it[field], 0);
     const row = (name: string, unit: string, time: 'seconds' | 'cpuSeconds'): Row => ({
       name,
       unit,
-      value: total('calls') / total(time),
-      samples: rounds.map((it) => it.calls / it[time]),
+      ...ratioOf(rounds, 'calls', time),
       cell: { case: caseOf(count), column: '', group: NAMES[kind] },
     });
     const name = NAMES[kind];
@@ -152,7 +189,7 @@ export const replicatedBenchmark: Benchmark = {
   name: 'replicated',
   description: 'a system of actors on three processes: rate, and the gap after SIGKILL',
   options: [
-    { ...durationOption(21, 2), description: 'time for comparing the rates' },
+    { ...durationOption(21, 2), description: 'time for each comparison of rates' },
     {
       name: 'members',
       unit: 'members',
@@ -169,7 +206,7 @@ export const replicatedBenchmark: Benchmark = {
     {
       ours: NAMES.system,
       rivals: [NAMES.durable],
-      better: { 'calls/s': 'higher', 'calls/CPU s': 'higher' },
+      better: { 'calls/s': 'higher', 'calls/CPU s': 'higher', µs: 'lower' },
     },
   ],
   comparisons: [{ of: `${NAMES.system}, CPU`, to: `${NAMES.durable}, CPU`, atLeast: 1.1 }],
@@ -177,6 +214,8 @@ export const replicatedBenchmark: Benchmark = {
     `Each server has ${CALLERS_PER_SERVER} callers, and every second call changes its member. ` +
       'CPU time is that of all three processes. A gap is the longest time in which a surviving ' +
       'server has completed no call.',
+    `Over HTTP, ${HTTP_CONNECTIONS} connections make one call at a time, each with an ` +
+      'idempotency key. "busiest CPU" is the CPU time per call of the busiest server.',
   ],
   run: (context) => {
     return Sandbox.run(context.signal, async (sandbox) => {
@@ -189,6 +228,7 @@ export const replicatedBenchmark: Benchmark = {
       }
       const [system, durable] = clusters as [Cluster, Cluster];
       const rates = await measureRates(clusters, context);
+      rates.push(...(await measureHttp(clusters, context)));
       await durable.close();
       const smallGaps = await measureGaps(system, context);
       await system.growTo(large);

@@ -21,7 +21,9 @@ const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
   [/^conclave: SIGKILL when busy, .*/, 'failover after a kill on a busy machine'],
   [/^conclave: SIGTERM, .*/, 'failover after a planned stop'],
   [/^conclave: SIGSTOP, .*/, 'failover after a freeze'],
-  [/^conclave: SIGSTOP again, .*/, 'failover 1 s after a short freeze'],
+  [/^conclave: SIGSTOP when busy, .*/, 'failover after a freeze on a busy machine'],
+  [/^conclave: SIGSTOP again, .*/, 'failover when each new leader freezes'],
+  [/^conclave: SIGSTOP after a short freeze, .*/, 'failover 1 s after a short freeze'],
   [/^conclave: SIGSTOP after a (.*), .*/, 'failover after a $1 and a freeze'],
   [/^conclave: SIGKILL election, .*/, 'election time after a kill'],
   [/^conclave: SIGSTOP election, .*/, 'election time after a freeze'],
@@ -148,7 +150,7 @@ export function remarksOn(losses: readonly Loss[]): string[] {
 }
 
 const UNMEASURED_FAILOVER =
-  "This run omits Conclave's slowest failover, which follows a short freeze of the leader: the " +
+  "This run omits Conclave's slowest failover, in which a leader freezes twice within 14 s: its " +
   'followers then wait several times as long. The benchmark "failover" measures that case.';
 
 /** Names the slowest failover if the run has only the quicker cases, as the overview does. */

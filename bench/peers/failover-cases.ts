@@ -19,7 +19,7 @@ export interface FailoverCase {
   readonly fault: Fault;
   /** The trials also measure the election time. */
   readonly timesElection?: boolean;
-  /** Runs before each trial, and leaves the cluster idle. The client then starts with the fault. */
+  /** Runs before each trial. The trial's client then starts with the fault. */
   readonly hiccup?: (deployment: Deployment, sandbox: Sandbox) => Promise<void>;
   /** The leader thaws as soon as writes have resumed, so its followers learn the delay. */
   readonly isShortFreeze?: boolean;
@@ -30,10 +30,13 @@ export interface FailoverCase {
 /** Followers learn the leader's timing from traffic, so a freeze comes after this much of it. */
 export const WARM_UP_MS = 1200;
 const PAUSE = { ms: 400, idleMs: 15_000 };
+/** Followers forget a pause after 14 s, so a short freeze is the only one that they remember. */
+const SHORT_FREEZE = { idleBeforeMs: 14_000, writeAfterMs: 1000 };
 const SLOW_SYNC = { ms: 2000, idleMs: 10_000 };
 const STALLED_SYNC = fileURLToPath(new URL('./stalled-sync.cjs', import.meta.url));
 
-async function pauseLeader(deployment: Deployment, { signal }: Sandbox): Promise<void> {
+/** Pauses the leader during writes, which continue for `afterMs`. */
+async function pauseLeader(deployment: Deployment, afterMs: number, signal: AbortSignal) {
   const { ports, processes, connect } = deployment;
   const leader = await deployment.ready();
   const writer = startWriter(() => connect(ports[(leader + 1) % ports.length] as number));
@@ -42,10 +45,20 @@ async function pauseLeader(deployment: Deployment, { signal }: Sandbox): Promise
     processes[leader]?.kill('SIGSTOP');
     await sleep(PAUSE.ms, undefined, { signal });
     processes[leader]?.kill('SIGCONT');
+    await sleep(afterMs, undefined, { signal });
   } finally {
     writer.close();
   }
+}
+
+async function pauseThenIdle(deployment: Deployment, { signal }: Sandbox): Promise<void> {
+  await pauseLeader(deployment, 0, signal);
   await sleep(PAUSE.idleMs, undefined, { signal });
+}
+
+async function idleThenPause(deployment: Deployment, { signal }: Sandbox): Promise<void> {
+  await sleep(SHORT_FREEZE.idleBeforeMs, undefined, { signal });
+  await pauseLeader(deployment, SHORT_FREEZE.writeAfterMs, signal);
 }
 
 /** Returns the environment variables that let `stallOneSync` stall the servers that have them. */
@@ -77,11 +90,22 @@ export const CASES = {
   busy: { name: 'SIGKILL when busy', label: 'killed, half of the cores busy', fault: 'SIGKILL' },
   stopped: { name: 'SIGTERM', label: 'stopped (SIGTERM)', fault: 'SIGTERM' },
   frozen: { name: 'SIGSTOP', label: 'frozen (SIGSTOP)', fault: 'SIGSTOP', timesElection: true },
+  frozenBusy: {
+    name: 'SIGSTOP when busy',
+    label: 'frozen, half of the cores busy',
+    fault: 'SIGSTOP',
+  },
   afterPause: {
     name: 'SIGSTOP after a pause',
     label: `frozen, ${PAUSE.idleMs / 1000} s after a pause of ${PAUSE.ms} ms`,
     fault: 'SIGSTOP',
-    hiccup: pauseLeader,
+    hiccup: pauseThenIdle,
+  },
+  afterShortFreeze: {
+    name: 'SIGSTOP after a short freeze',
+    label: `frozen, ${SHORT_FREEZE.writeAfterMs / 1000} s after a freeze of ${PAUSE.ms} ms`,
+    fault: 'SIGSTOP',
+    hiccup: idleThenPause,
   },
   afterSlowSync: {
     name: 'SIGSTOP after a slow sync',
@@ -91,7 +115,7 @@ export const CASES = {
   },
   again: {
     name: 'SIGSTOP again',
-    label: 'frozen, 1 s after a short freeze',
+    label: 'frozen, each new leader in turn',
     fault: 'SIGSTOP',
     isShortFreeze: true,
   },

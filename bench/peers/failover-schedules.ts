@@ -107,7 +107,7 @@ export const backToBack: Schedule = async (subjects, { budget, context }) => {
   }
 };
 
-/** A hiccup is followed by a long idle time, which all subjects of a round spend together. */
+/** A hiccup includes a long idle time, which all subjects of a round spend together. */
 export const inRounds: Schedule = async (subjects, { budget, context, sandbox }) => {
   const afterHiccup = async (subject: Subject, at: number): Promise<void> => {
     await sleep(at * STAGGER_MS, undefined, { signal: context.signal });

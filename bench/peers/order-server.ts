@@ -1,7 +1,11 @@
 /**
- * One of three servers in the benchmark `replicated`, with its own callers. It runs the orders of
+ * One of three servers in the benchmark `replicated`, with its own callers and an HTTP port for
+ * `POST /NUMBER/TYPE`. It runs the orders of
  * `families-system.ts` as a system or as durable statecharts, and obeys messages from its parent.
  */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { startDurable } from '../../src/entry/durable.js';
 import { stream } from '../../src/runtime/random/prng.js';
 import { startSystem } from '../../src/services/system/index.js';
@@ -20,7 +24,8 @@ export type OrderCommand =
   | { readonly type: 'create'; readonly from: number; readonly to: number }
   /** Calls random orders until `stop`. Every second call changes its order. */
   | { readonly type: 'start'; readonly count: number; readonly seed: number }
-  | { readonly type: 'stop' | 'status' };
+  /** `reset` starts the count of CPU time again, for a load over HTTP. */
+  | { readonly type: 'stop' | 'status' | 'reset' };
 
 export interface OrderReport {
   /** These three describe the load since the last `start`. */
@@ -30,6 +35,12 @@ export interface OrderReport {
   readonly gapMs: number;
   /** Whether this server runs the actors of a system. */
   readonly isActive: boolean;
+  readonly httpPort: number;
+}
+
+interface CallOptions {
+  readonly timeoutMs: number;
+  readonly idempotencyKey?: string;
 }
 
 const LONG = { timeoutMs: 60_000 };
@@ -41,20 +52,29 @@ async function start() {
     const durable = await startDurable({ machines: { order }, ...options });
     return {
       create: (key: string) => durable.create('order', key),
-      send: (key: string, type: 'add' | 'check') => durable.get('order', key).send({ type }, LONG),
+      send: (key: string, type: 'add' | 'check', call: CallOptions = LONG) => {
+        return durable.get('order', key).send({ type }, call);
+      },
       isActive: () => false,
     };
   }
   const module = new URL('../families-system.js', import.meta.url);
   const system = await startSystem<typeof orders>({ module, ...options, onEvent: () => {} });
-  const send = (key: string, type: 'add' | 'check') => {
-    return system.families.order.get(key).send({ type }, LONG);
+  const send = (key: string, type: 'add' | 'check', call: CallOptions = LONG) => {
+    return system.families.order.get(key).send({ type }, call);
   };
   const isActive = () => system.health().cluster?.active?.server === options.name;
   return { create: (key: string) => send(key, 'add'), send, isActive };
 }
 
 const starting = start();
+const http = createServer(async ({ url = '', headers }, response) => {
+  const [, number, type] = url.split('/');
+  const call = { timeoutMs: LONG.timeoutMs, idempotencyKey: headers['idempotency-key'] as string };
+  await (await starting).send(keyAt(Number(number)), type as 'add' | 'check', call);
+  response.writeHead(204).end();
+});
+const listening = once(http.listen(0, '127.0.0.1'), 'listening');
 const load = { isOn: false, calls: 0, gapMs: 0, cpu: process.cpuUsage(), ended: Promise.resolve() };
 
 async function obey(command: OrderCommand): Promise<OrderReport> {
@@ -81,10 +101,12 @@ async function obey(command: OrderCommand): Promise<OrderReport> {
   } else if (command.type === 'stop') {
     load.isOn = false;
     await load.ended;
-  }
+  } else if (command.type === 'reset') load.cpu = process.cpuUsage();
+  await listening;
+  const httpPort = (http.address() as AddressInfo).port;
   const { user, system } = process.cpuUsage(load.cpu);
   const { calls, gapMs } = load;
-  return { calls, gapMs, cpuSeconds: (user + system) / 1e6, isActive: isActive() };
+  return { calls, gapMs, cpuSeconds: (user + system) / 1e6, isActive: isActive(), httpPort };
 }
 
 // A failed call is an unhandled rejection, which ends this process and so the benchmark.

@@ -51,8 +51,8 @@ test('bench:publish: the README has replicated actors, and the figures that lose
 
 test("bench:publish: the report's losses have the slowest failover and its worst trial", async (t) => {
   const [losses] = /<a id="losses">.*?<\/section>/s.exec(publishedReport(loadResults())) ?? [];
-  t.match(losses, '<td>Failover 1 s after a short freeze</td>');
-  t.match(losses, '<td>Failover 1 s after a short freeze, worst</td>');
+  t.match(losses, '<td>Failover when each new leader freezes</td>');
+  t.match(losses, '<td>Failover when each new leader freezes, worst</td>');
 });
 
 test("bench:publish: a larger loss in a percentile does not hide a case's lost rate", async (t) => {
