@@ -18,6 +18,8 @@ import { type RunningServer, type ServerKind, serverKindOf, startKind } from './
 import { openLog } from './serve-log.js';
 import { serveOptions as options, type ServeInvocation } from './serve-options.js';
 
+import { tuneCompilers } from './serve-tuning.js';
+
 type Values = ServeInvocation['values'];
 
 const DATA = './conclave-data';
@@ -42,6 +44,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
     }
     server = await startKind(kind, { ...options, signal, telemetry });
+    tuneCompilers();
     const { store } = server;
     feedPages(store, server.frontEnd, { password: options.password, allowFaults });
     const page = await opening;
