@@ -21,6 +21,7 @@ import { ClockWatch } from './clock-watch.js';
 import { connectFailureHints } from './failure-hints.js';
 import { connectKeepalives } from './keepalives.js';
 import { MemoryGauge } from './memory-gauge.js';
+import { rehearseFailovers } from './rehearsal.js';
 import { laterIn, SnapshotTaker } from './snapshot-taker.js';
 import { connectWakeUps } from './wake-ups.js';
 
@@ -61,6 +62,17 @@ export interface ReplicaParts {
   readonly hintDelayMs?: number;
 }
 
+/** The replicas of a thread share their compiled code, so one rehearsal serves them all. */
+let hasRehearsed = false;
+
+/** Only a cluster with the default timeouts detects silence, and fails over in milliseconds. */
+function rehearseOnce({ thread, input }: PortContext): void {
+  const { options } = input as RsmSpawnInput;
+  if (hasRehearsed || thread === undefined || !options.silenceMicros) return;
+  hasRehearsed = true;
+  rehearseFailovers(input as RsmSpawnInput);
+}
+
 /** The binding of a replica. Each incarnation gets a new state machine. */
 export function replicaBinding(input: unknown, create: () => StateMachine): ActorBinding {
   return workingReplicaBinding(input, () => ({ machine: create() }));
@@ -75,6 +87,7 @@ export function workingReplicaBinding(
   return {
     definition: rsmActor,
     ports: (context: PortContext) => {
+      rehearseOnce(context);
       const archive = entriesIn(context.thread?.archive);
       const log = new LogCache({ archive, recentBytes, isReused: true });
       if (archive === undefined) log.retainedBytesMax = logMemoryBytes;
