@@ -35,13 +35,15 @@ const NO_STATE: StateMachine = {
 };
 
 /** The leader is stopped with a handover, is killed, or freezes. */
-const FAILURES = ['stop', 'kill', 'freeze', 'stop'] as const;
+const FAILURES = ['stop', 'kill', 'stop', 'freeze'] as const;
 
 /** Returns the group's last term. */
 export function rehearseFailovers({ options, rsm }: RsmSpawnInput): number {
   const configuration = { voters: NODES, outgoing: [], learners: [], learnersNext: [] };
   const group = new ThrowawayGroup({ options, rsm, configuration, beginTogether: true });
   for (const failure of FAILURES) {
+    group.tickUntil(() => group.contexts.every((it) => it.leaderId === group.leader()?.id));
+    // The followers learn the leader's timing from these writes.
     for (let tick = 0; tick < 4; tick++) group.tick();
     const leader = group.leader();
     if (leader === undefined) break;
@@ -54,12 +56,10 @@ export function rehearseFailovers({ options, rsm }: RsmSpawnInput): number {
       const event: LeaderDown = { type: 'leaderDown', term: leader.currentTerm, isCertain: false };
       for (const node of others) group.give(node, { type: 'completed', port: 'hints', event });
     }
-    for (let tick = 0; tick < TICKS_MAX && !others.includes(group.leader()?.id ?? ''); tick++) {
-      group.tick();
-    }
+    group.tickUntil(() => others.includes(group.leader()?.id ?? ''));
     group.down = undefined;
   }
-  return group.leader()?.currentTerm ?? 0;
+  return Math.max(...group.contexts.map((it) => it.currentTerm));
 }
 
 class ThrowawayGroup {
@@ -96,9 +96,12 @@ class ThrowawayGroup {
     }
   }
 
+  get contexts(): readonly RaftContext[] {
+    return [...this.#nodes.values()].map((it) => it.state.context);
+  }
+
   leader(): RaftContext | undefined {
-    const contexts = [...this.#nodes.values()].map((it) => it.state.context);
-    return contexts.find((it) => it.leader !== null && it.id !== this.down);
+    return this.contexts.find((it) => it.leader !== null && it.id !== this.down);
   }
 
   send(from: string, { to, kind, payload, rpc = 'none', correlation = 0 }: Outgoing): void {
@@ -109,6 +112,10 @@ class ThrowawayGroup {
 
   give(to: string, input: Input): void {
     this.#inputs.push({ to, input });
+  }
+
+  tickUntil(isDone: () => boolean): void {
+    for (let tick = 0; tick < TICKS_MAX && !isDone(); tick++) this.tick();
   }
 
   /** Advances the clock, sends a write to each node, and runs the nodes until they are idle. */
