@@ -139,7 +139,7 @@ const DIAGNOSTICS = `
   src/services/redis/store/errors.ts QUOTED_BYTES_MAX
   src/services/system/links/dead-letters.ts ERROR_FIELDS_MAX ERROR_TEXT_LENGTH_MAX
   src/services/system/messaging/messages.ts LABEL_BYTES_MAX
-  src/services/system/storage/stored-outcomes.ts REASON_LENGTH_MAX
+  src/services/system/storage/stored-outcomes.ts LAST_ERROR_BYTES_MAX REASON_LENGTH_MAX
   src/runtime/structured/structured-writer.ts ERROR_TEXT_CHARS
 `;
 

@@ -209,5 +209,7 @@ export function isPrintedAsLetter(fields: Readonly<Record<string, unknown>> | un
 }
 /** The `event` of the warning that an actor or a member in a final state has ignored a message. */
 export const IGNORED_MESSAGE_EVENT = 'message_ignored';
+/** The `event` of the warning that a promise has rejected, and that `retries` runs it again. */
+export const ATTEMPT_FAILED_EVENT = 'attempt_failed';
 /** The `event` of the warning that one end of a reliable link has older data than before. */
 export const LINK_GAP_EVENT = 'link_gap';

@@ -21,11 +21,13 @@ import { warnOnce } from '../../runtime/support/misspelt.js';
 import { BACKLOG_TIMER, Backpressure } from './backpressure.js';
 import { type CallDriver, Calls, CLEANUP_TIMER } from './calls/calls.js';
 import type { SystemActor } from './define.js';
+import { DelayedPromises } from './delayed-promises.js';
 import { FatalWork } from './fatal-work.js';
 import {
   ACTOR_COUNTERS,
   type ActorQueries,
   type InstanceReport,
+  type InvokeStatus,
   type LogRecord,
   type MachineHost,
   type RunningInvoke,
@@ -42,7 +44,7 @@ import { encodeMessage, type Rejection } from './messaging/messages.js';
 import { nameOfPeer, type Peer } from './messaging/peers.js';
 import { Outbox } from './outbox.js';
 import { invokesPromise } from './promise-options.js';
-import type { Effect } from './stepping/stepper.js';
+import type { Effect, MachineStepper } from './stepping/stepper.js';
 import type { KeptMessage } from './storage/link-rows.js';
 import type { Invoke } from './storage/records.js';
 import type { RowLog } from './storage/row-log.js';
@@ -94,6 +96,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   readonly fatalWork: FatalWork | undefined;
   readonly running = new Map<Invoke, RunningInvoke>();
   readonly settled: InstanceDriver['settled'] = new Map();
+  readonly delayed: DelayedPromises;
   /** While the pacer runs a batch, this list gets the receiver of each message. */
   receivers: Address[] | undefined;
   protected readonly context: PortContext;
@@ -131,6 +134,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     this.spec = spec;
     this.host = host;
     this.fatalWork = host.workMarks && new FatalWork(host.workMarks);
+    this.delayed = new DelayedPromises(host);
     this.context = context;
     this.ports = ports;
     this.onStep = onStep;
@@ -249,10 +253,24 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       run: {
         nowMs: this.host.unixMs(),
         dueInMs: stage.stepper && [...stage.stepper.timers.keys()].map(dueInMs),
+        invokes: stage.stepper && this.#statusesOf(stage.stepper),
         error: error === undefined ? undefined : describeFailure(error),
         status: isFailed ? 'failed' : undefined,
       },
     };
+  }
+
+  #statusesOf(stepper: MachineStepper): InvokeStatus[] {
+    return stepper.state.invokes.map((invoke) => {
+      if (stepper.attemptTimerOf(invoke, 'next') !== undefined) return 'backoff';
+      // Any other invoke that has not started yet does so before this report leaves.
+      const mayWait = this.host.slots?.limitOf(invoke) !== undefined || this.#isHeldBack(invoke);
+      return mayWait && !this.running.has(invoke) ? 'waiting' : 'running';
+    });
+  }
+
+  #isHeldBack(invoke: Invoke): boolean {
+    return this.backpressure.holdsInvokes && invokesPromise(this.spec.machine, invoke);
   }
 
   /** Returns a function to call after each step. It returns true when the time is used up. */
@@ -342,12 +360,16 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   whenAllowed(invoke: Invoke, startNow: () => void): void {
     const { slots } = this.host;
+    const run = (): void => {
+      this.delayed.delete('waitingPromises', invoke);
+      startNow();
+    };
     const start = (): void => {
-      const waits = this.backpressure.holdsInvokes && invokesPromise(this.spec.machine, invoke);
-      if (waits) this.backpressure.hold(invoke, () => this.hasCrashed || startNow());
-      else startNow();
+      if (this.#isHeldBack(invoke)) this.backpressure.hold(invoke, () => this.hasCrashed || run());
+      else run();
     };
     const name = slots?.limitOf(invoke);
+    if (name !== undefined || this.#isHeldBack(invoke)) this.delayed.add('waitingPromises', invoke);
     if (slots === undefined || name === undefined) {
       start();
       return;
@@ -361,6 +383,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   releaseSlot(invoke: Invoke): void {
     this.#slots.get(invoke)?.();
     this.#slots.delete(invoke);
+    this.delayed.delete('retryingPromises', invoke);
+    this.delayed.delete('waitingPromises', invoke);
   }
 
   #sendWhenStored(message: Outgoing): void {

@@ -12,7 +12,7 @@ import type { StoredLetter } from './links/dead-letters.js';
 import type { LetterQuery } from './links/letter-index.js';
 import type { LinkHost } from './links/link-host.js';
 import type { Delivery } from './messaging/delivery.js';
-import type { Step, StepperHost } from './stepping/stepper.js';
+import type { FailedAttempt, Step, StepperHost } from './stepping/stepper.js';
 import type { ActorState, Invoke, Outcome } from './storage/records.js';
 
 /** The state after a step. For a persistent actor, that is a record which is on disk. */
@@ -51,8 +51,13 @@ export const ACTOR_COUNTERS = {
   exceptions: 2,
   /** The messages that an actor or a member has ignored, because it was in a final state. */
   ignored: 3,
-  length: 4,
+  /** See `ActorHealth`. These two are the counts of the present incarnation. */
+  retryingPromises: 4,
+  waitingPromises: 5,
+  length: 6,
 } as const;
+
+export type InvokeStatus = 'running' | 'backoff' | 'waiting' | 'stopped';
 
 /** The parts of an inspection that a record does not have. */
 export interface RunState {
@@ -60,6 +65,8 @@ export interface RunState {
   readonly nowMs: number;
   /** The time until each of the record's timers is due. Undefined if the actor is not running. */
   readonly dueInMs: readonly number[] | undefined;
+  /** The status of each of the record's invokes. Undefined if the actor is not running. */
+  readonly invokes?: readonly InvokeStatus[] | undefined;
   readonly error: Failure | undefined;
   /** Set if the record does not determine the status. */
   readonly status: MemberStatus['status'] | undefined;
@@ -148,12 +155,15 @@ export interface MachineHost extends StepperHost {
   reportDrop(message: string, cause?: Error): void;
   /** Reports a message that has reached an actor or a member in its final state. */
   reportIgnored?(message: Delivery): void;
+  /** Reports a rejected promise that `retries` will run again. */
+  reportRetry?(name: Address, failed: FailedAttempt): void;
   /** Returns true only once for each invoke that the machine declares. */
   isFirstDrop?(invoke: Invoke): boolean;
   /** Called before the start. */
   serve?(queries: ActorQueries): void;
   /** Adds to one of the `ACTOR_COUNTERS`. */
   addCount?(counter: number, count: number): void;
+  setCount?(counter: number, count: number): void;
 }
 
 export const MEMBER_STATUSES = ['active', 'done', 'failed', 'incompatible'] as const;

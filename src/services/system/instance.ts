@@ -19,6 +19,7 @@ import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { addressed, type ChildRef, isChildRef } from './child-table.js';
 import type { SystemFamily } from './define.js';
+import type { DelayedPromises } from './delayed-promises.js';
 import { FATAL_STEP, type FatalWork, fatalError, ownWork, type Work } from './fatal-work.js';
 import type { InvokeListener, MachineHost, PublishedState, RunningInvoke } from './host.js';
 import type { Delivery } from './messaging/delivery.js';
@@ -84,6 +85,7 @@ export interface InstanceDriver {
   readonly running: Map<Invoke, RunningInvoke>;
   /** The outcomes of persistent instances' promises that wait for their steps, oldest first. */
   readonly settled: Map<MachineInstance, Map<Invoke, StoredOutcome>>;
+  readonly delayed: DelayedPromises;
   /** Runs `work` in a turn, after the inputs that are in the mailbox now. */
   post(port: string, label: string, work: () => void): void;
   /** Handles the event in a turn. While the backlog is full, a callback's event waits. */
@@ -99,6 +101,7 @@ export interface InstanceDriver {
   stopInvoke(invoke: Invoke): void;
   /** Calls `start` when `concurrency` and the backlog allow it, unless the invoke stops first. */
   whenAllowed(invoke: Invoke, start: () => void): void;
+  /** Called when an attempt has ended, or will not start. */
   releaseSlot(invoke: Invoke): void;
   /** Receives each step of an instance, before its effects. */
   observe(instance: MachineInstance, ...step: Parameters<StepListener>): void;
@@ -436,6 +439,7 @@ export class MachineInstance {
     if (effect.type === 'microstep' || effect.type === 'childMicrostep') return;
     if (effect.type === 'send') driver.send(this.name, effect);
     else if (effect.type === 'setTimer') {
+      if (effect.timer.attempt === 'next') this.#beginBackoff(effect);
       if (effect.timer.attempt === 'timeout' && mayStartAttemptsLate(driver.host)) return;
       driver.setTimer(this, effect.name, effect.micros);
     } else if (effect.type === 'cancelTimer') driver.cancelTimer(this, effect.name);
@@ -446,6 +450,13 @@ export class MachineInstance {
       this.#sendToInvoke(effect.invoke, effect.event);
     } else if (effect.type === 'invoke') this.#invoke(effect.invoke);
     else driver.outbox.whenStored(() => driver.stopInvoke(effect.invoke));
+  }
+
+  #beginBackoff({ timer, failed }: Extract<Effect, { type: 'setTimer' }>): void {
+    const { delayed, outbox, host } = this.#driver;
+    const invoke = this.#stepper?.invokeOf(timer);
+    if (invoke !== undefined) delayed.add('retryingPromises', invoke);
+    if (failed && host.reportRetry) outbox.whenStored(() => host.reportRetry?.(this.name, failed));
   }
 
   #sendToInvoke(invoke: Invoke, given: AnyEventObject): void {
@@ -467,6 +478,7 @@ export class MachineInstance {
     const stepper = this.#stepper as MachineStepper;
     // As in XState, an invoke does not start if the same step has already left its state.
     if (!stepper.isPending(invoke)) return;
+    if (invoke.attempt !== undefined) driver.delayed.add('retryingPromises', invoke);
     // The invoke may consume its input, but a restart needs all of it.
     const own = spec.persist ? copyData(invoke) : invoke;
     if (spec.persist) stepper.reviveSelf(own.input);

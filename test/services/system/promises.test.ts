@@ -81,6 +81,39 @@ for (const name of ['one', 'box']) {
     t.has(await ref.inspect(), { invokes: [{ attempt: 1 }], timers: [] });
   });
 
+  test(`retries: inspect and health show why ${name} is stuck, also after a restart`, async (t) => {
+    const { system, ref, runs } = setUp(name, { retries: { charge: { maxAttempts: 9 } } });
+    const state = async () => {
+      const { actors, families } = system.health();
+      const { status, lastError } = (await ref.inspect()).invokes[0] ?? {};
+      const retrying = actors.one.retryingPromises + families.box.retryingPromises;
+      return [status, lastError && JSON.parse(JSON.stringify(lastError)), retrying];
+    };
+    await ref.send(pay);
+    t.same(await state(), ['running', undefined, 0]);
+    const request = { authorization: 'secret' };
+    runs[0].reject(Object.assign(new Error('bad token'), { status: 401, request }));
+    const copy = { message: 'bad token', status: 401 };
+    for (const status of ['backoff', 'running']) {
+      await system.advance(status === 'backoff' ? 0 : 1000);
+      t.same(await state(), [status, copy, 1]);
+      await system.restart(name);
+      t.same(await state(), [status, copy, 1]);
+    }
+    for (const [error, kept] of [
+      [{ code: 503, request }, { code: 503 }],
+      ['x'.repeat(20 * 2 ** 20), 'x'.repeat(500)],
+      [Symbol('odd'), 'Symbol(odd)'],
+    ]) {
+      runs.at(-1).reject(error);
+      await system.advance(10_000);
+      t.same(await state(), ['running', kept, 1]);
+    }
+    runs.at(-1).resolve();
+    await system.advance(0);
+    t.same(await state(), [undefined, undefined, 0]);
+  });
+
   test(`retries: a timeout ends an attempt of ${name}, and its late result is ignored`, async (t) => {
     const retries = { charge: { maxAttempts: 2, timeoutMs: 100, backoff: () => 5 } };
     const { system, ref, runs, errors } = setUp(name, { retries });
@@ -128,6 +161,22 @@ test('retries: after an unhandled last error, retry makes one more attempt', asy
   await ref.retry().catch(() => {});
   runs[2].resolve();
   t.same([(await ref.getSnapshot()).value, runs[2].key], ['paid', runs[0].key]);
+});
+
+test('concurrency: inspect and health show the promises that wait', async (t) => {
+  const { system, ref, runs } = setUp('box', {}, { concurrency: { charge: 1 } });
+  const state = async () => {
+    return [(await ref.inspect()).invokes[0]?.status, system.health().families.box.waitingPromises];
+  };
+  await system.actors.one.send(pay);
+  await ref.send(pay);
+  t.same(await state(), ['waiting', 1]);
+  await ref.send({ type: 'cancel' });
+  t.same(await state(), [undefined, 0]);
+  await ref.send(pay);
+  runs[0].resolve();
+  await system.advance(0);
+  t.same(await state(), ['running', 0]);
 });
 
 test('concurrency: the limit covers all actors, and the oldest promise comes next', async (t) => {

@@ -187,7 +187,8 @@ test('health counts waiting and dropped messages, also those of a crash', async 
   const system = await starterOf(t, { shop: SHOP })('shop');
   const flood = (to: string, count: number) =>
     system.actors.flood.send({ type: 'go', to, count }, FOREVER);
-  const counts = { waiting: 0, outgoing: 0, deadLetters: 0, dropped: 0, ignored: 0, exceptions: 0 };
+  const messages = { waiting: 0, outgoing: 0, deadLetters: 0, dropped: 0, ignored: 0 };
+  const counts = { ...messages, retryingPromises: 0, waitingPromises: 0, exceptions: 0 };
   const idle = { status: 'running', ...counts, lastError: undefined };
   await flood('single', 5);
   await until(() => system.health().actors.single.waiting === 0);

@@ -37,6 +37,10 @@ export interface ActorHealth {
   readonly dropped: number;
   /** The messages that it has ignored, because it or their member was in a final state. */
   readonly ignored: number;
+  /** The promises that have failed and are retried now, in a backoff or in a later attempt. */
+  readonly retryingPromises: number;
+  /** The promises that wait for `concurrency`, or for space in the backlog. */
+  readonly waitingPromises: number;
   /** The crashes, and the exceptions that the actor has survived. */
   readonly exceptions: number;
   /** The last exception that was reported. */
@@ -169,6 +173,7 @@ export class HealthMonitor {
     const { unfinished, dropped } = this.#traffic(account);
     // Some messages that were counted as lost may have arrived after all.
     account.lost = status === 'running' ? Math.min(account.lost, unfinished) : unfinished;
+    const ifRunning = (counter: number) => (status === 'running' && counters[counter]) || 0;
     return {
       status,
       waiting: unfinished - account.lost + waitingAtSenders + (own[OWN_CELLS.held] as number),
@@ -178,6 +183,8 @@ export class HealthMonitor {
         Math.max(0, dropped + account.lost - repeats) +
         (counters[ACTOR_COUNTERS.dropped] as number),
       ignored: counters[ACTOR_COUNTERS.ignored] as number,
+      retryingPromises: ifRunning(ACTOR_COUNTERS.retryingPromises),
+      waitingPromises: ifRunning(ACTOR_COUNTERS.waitingPromises),
       exceptions: account.crashes + (counters[ACTOR_COUNTERS.exceptions] as number),
       lastError: this.#lastErrors.get(ownerOf(name)),
     };
@@ -205,6 +212,8 @@ function combined(a: ActorHealth, b: ActorHealth): ActorHealth {
     deadLetters: a.deadLetters + b.deadLetters,
     dropped: a.dropped + b.dropped,
     ignored: a.ignored + b.ignored,
+    retryingPromises: a.retryingPromises + b.retryingPromises,
+    waitingPromises: a.waitingPromises + b.waitingPromises,
     exceptions: a.exceptions + b.exceptions,
     lastError: a.lastError,
   };

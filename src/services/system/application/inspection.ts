@@ -1,6 +1,7 @@
 /** Describes one actor or member for `inspect`: its state, its pending work, and its exception. */
 import type { AnyEventObject, AnyStateMachine, Snapshot, SnapshotFrom } from 'xstate';
 import { type Failure, failureError } from '../../../runtime/host/failure.js';
+import { decodeStructured } from '../../../runtime/structured/structured.js';
 import { childTableOf } from '../child-table.js';
 import type { MemberStatus, RunState } from '../host.js';
 import type { ActorState, Timer } from '../storage/records.js';
@@ -47,6 +48,13 @@ export interface ActorInspection<M extends AnyStateMachine = AnyStateMachine> {
     readonly idempotencyKey: string | undefined;
     /** The number of the attempt that runs, or that a timer will start. It counts from 1. */
     readonly attempt: number;
+    /**
+     * `backoff` is the wait for the next attempt, and `waiting` the wait for `concurrency` or for
+     * space in the backlog. An invoke is `stopped` while its actor is not running.
+     */
+    readonly status: 'running' | 'backoff' | 'waiting' | 'stopped';
+    /** With `retries`, a copy of the error of the previous attempt. */
+    readonly lastError?: unknown;
     /** The invoke has ended, but its step has failed. `unstorable` explains a lost outcome. */
     readonly outcome?: { output?: unknown; error?: unknown; unstorable?: string };
     /** Its path in `children`. An invoke of the root's own states has none. */
@@ -91,9 +99,14 @@ export function inspectionOf(state: ActorState | undefined, run: RunState): Acto
         return { ...describe(timer, at), ...placeOf(timer.attempt ? timer.child : timer.owner) };
       })
       .sort((a, b) => a.remainingMs - b.remainingMs),
-    invokes: invokes.map(({ id, src, input, key, attempt = 1, outcome, child }) => {
-      const optional = { ...(outcome && { outcome }), ...placeOf(child) };
-      return { id, src, input, idempotencyKey: key, attempt, ...optional };
+    invokes: invokes.map(({ id, src, input, key, attempt = 1, lastError, outcome, child }, at) => {
+      const status = run.invokes?.[at] ?? 'stopped';
+      const optional = {
+        ...(lastError && { lastError: withVisibleMessage(decodeStructured(lastError)) }),
+        ...(outcome && { outcome }),
+        ...placeOf(child),
+      };
+      return { id, src, input, idempotencyKey: key, attempt, status, ...optional };
     }),
     children: Array.from(children?.values() ?? [], ({ path, src, systemId, phase, snapshot }) => {
       return { path, src, systemId, isRunning: phase === 'running', snapshot: snapshot as never };
@@ -101,7 +114,13 @@ export function inspectionOf(state: ActorState | undefined, run: RunState): Acto
   };
 }
 
-/** An error in a report, which applications often serve as JSON. That would omit its message. */
 export function reportedError(failure: Failure): Error {
-  return Object.defineProperty(failureError(failure), 'message', { enumerable: true });
+  return withVisibleMessage(failureError(failure));
+}
+
+/** Applications often serve a report as JSON, which would omit the message of an error. */
+function withVisibleMessage<T>(error: T): T {
+  if (!(error instanceof Error)) return error;
+  const message = { value: error.message, enumerable: true, writable: true, configurable: true };
+  return Object.defineProperty(error, 'message', message);
 }

@@ -39,6 +39,8 @@ const NO_COUNTS = {
   deadLetters: 0,
   dropped: 0,
   ignored: 0,
+  retryingPromises: 0,
+  waitingPromises: 0,
   exceptions: 0,
 };
 

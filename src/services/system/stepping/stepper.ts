@@ -8,7 +8,10 @@
  */
 
 import type { AnyEventObject, AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
-import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
+import {
+  type ClusterVersionSource,
+  hasClusterVersion8,
+} from '../../../../actors/cluster-version.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { visitObjects } from '../../../runtime/structured/visit-objects.js';
 import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
@@ -66,6 +69,7 @@ import {
   type Timer,
   versionOf,
 } from '../storage/records.js';
+import { encodeError } from '../storage/stored-outcomes.js';
 import { NO_KEY, namesInvoke, oldXStateError, unimplemented, unsupported } from '../supported.js';
 import { type WithCopies, withCopiedAssignments } from './assignments.js';
 import { dataOf, scopeOf } from './child-registry.js';
@@ -84,6 +88,16 @@ export const DELAY_MICROS_MAX = 2 ** 50;
 /** The start of the name of the timer for an attempt's `timeoutMs`, and of its event's type. */
 export const ATTEMPT_TIMEOUT = 'conclave.timeout.';
 
+/** An attempt of a promise, after which `retries` starts another one. */
+export interface FailedAttempt {
+  readonly invoke: Invoke;
+  /** It counts from 1. */
+  readonly attempt: number;
+  readonly maxAttempts: number;
+  readonly error: unknown;
+  readonly delayMs: number;
+}
+
 export type Effect =
   | {
       readonly type: 'send';
@@ -98,6 +112,8 @@ export type Effect =
       readonly name: string;
       readonly timer: Timer;
       readonly micros: Micros;
+      /** Set if this step has begun the backoff that the timer ends. */
+      readonly failed?: FailedAttempt;
     }
   | { readonly type: 'cancelTimer'; readonly name: string }
   | { readonly type: 'invoke' | 'stopInvoke'; readonly invoke: Invoke }
@@ -141,6 +157,11 @@ export interface StepperHost {
   reportException?(name: Address, message: string, error: unknown): void;
   /** Returns the idempotency key of a new invoke. Without this, invokes have no keys. */
   newInvokeKey?(name: Address): string;
+  /**
+   * Whether an invoke keeps its `lastError`. A search leaves it out, because an error that no
+   * machine can read must not make two states differ.
+   */
+  readonly keepsErrors?: boolean;
   /** Applies `concurrency`. A seed has no limits, but uses this to start attempts late. */
   readonly slots?: InvokeSlots;
   /** Receives each microstep, even if no transition takes its event. The root has no `path`. */
@@ -715,9 +736,10 @@ export class MachineStepper {
     return true;
   }
 
-  #setTimer(timer: Timer): void {
+  #setTimer(timer: Timer, failed?: FailedAttempt): void {
     const name = this.#timers.add(timer);
-    this.#effects?.push({ type: 'setTimer', name, timer, micros: this.#schedule(timer) });
+    const effect = { type: 'setTimer', name, timer, micros: this.#schedule(timer) } as const;
+    this.#effects?.push(failed === undefined ? effect : { ...effect, failed });
   }
 
   /** Updates the timer's due time, and returns how long the timer has left. */
@@ -775,14 +797,17 @@ export class MachineStepper {
   #setTimeoutOf(invoke: Invoke): void {
     const { timeoutMs } = policyOf(this.#options.spec, invoke) ?? {};
     if (timeoutMs === undefined || this.attemptTimerOf(invoke, 'timeout')) return;
-    this.#setAttemptTimer(invoke, 'timeout', timeoutMs);
+    this.#setAttemptTimer(invoke, timeoutMs);
   }
 
-  #setAttemptTimer({ id, child }: Invoke, attempt: 'next' | 'timeout', delayMs: number): void {
+  /** Sets the backoff after a failed attempt, or else the timeout of the present one. */
+  #setAttemptTimer({ id, child }: Invoke, delayMs: number, failed?: FailedAttempt): void {
+    const attempt = failed === undefined ? 'timeout' : 'next';
     const event = { type: (attempt === 'next' ? 'conclave.retry.' : ATTEMPT_TIMEOUT) + id };
     const delayMicros = delayMicrosOf(event.type, delayMs);
     const fixed = { id: undefined, to: undefined, isCancellable: false };
-    this.#setTimer({ event, delayMicros, ...fixed, invoke: id, attempt, ...(child && { child }) });
+    const owner = { invoke: id, attempt, ...(child && { child }) } as const;
+    this.#setTimer({ event, delayMicros, ...fixed, ...owner }, failed);
   }
 
   /**
@@ -807,10 +832,12 @@ export class MachineStepper {
       host.reportException?.(name, problem, cause);
     });
     if (delayMs === undefined) return false;
-    const next = { ...kept, attempt: attempt + 1 };
+    const next: Invoke = { ...kept, attempt: attempt + 1 };
+    if (host.keepsErrors && hasClusterVersion8(host.cluster)) next.lastError = encodeError(error);
     if (invoke.logic !== undefined) defineHidden(next, { logic: invoke.logic });
     this.#invokes.set(next, child);
-    this.#setAttemptTimer(next, 'next', delayMs);
+    const { maxAttempts } = policy;
+    this.#setAttemptTimer(next, delayMs, { invoke, attempt, maxAttempts, error, delayMs });
     return true;
   }
 

@@ -103,6 +103,8 @@ export interface Invoke extends LogicName {
   key?: string;
   /** The number of the present or the next attempt. Undefined for the first. */
   readonly attempt?: number;
+  /** The error of the previous attempt; see `encodeError`. From cluster version 8. */
+  lastError?: Uint8Array;
   /** Only under a `concurrency` limit: the Unix time at which the machine entered its state. */
   sinceMs?: number;
   /** Its number in the table of children. Without one, a state of the root declares the invoke. */

@@ -1,12 +1,14 @@
 /**
  * Stores the outcome of a promise whose step has failed. Each later start repeats that step, so the
- * promise, which may be a payment, does not run again.
+ * promise, which may be a payment, does not run again. An invoke's last error is copied here too.
  */
 
 import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import { copyData } from '../../../../actors/copy-data.js';
+import { encodeStructured } from '../../../runtime/structured/structured.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { primitiveFieldsOf } from '../../../runtime/support/primitive-fields.js';
+import { LOSSLESS } from '../messaging/messages.js';
 import {
   type ActorState,
   encodeRecord,
@@ -18,6 +20,21 @@ import {
 
 /** A record keeps this much of the reason why it lacks an outcome. */
 const REASON_LENGTH_MAX = 500;
+
+/** Each step writes the record again, so an invoke's last error keeps at most this much. */
+const LAST_ERROR_BYTES_MAX = 16 * 1024;
+const LAST_ERROR = { ...LOSSLESS, errorBytesMax: LAST_ERROR_BYTES_MAX / 4 };
+
+/** Encodes `Invoke.lastError`. A value that is too large, or not data, keeps only its message. */
+export function encodeError(error: unknown): Uint8Array {
+  try {
+    const bytes = encodeStructured(copyOfRejection(error), LAST_ERROR);
+    if (bytes.length <= LAST_ERROR_BYTES_MAX) return bytes;
+  } catch {
+    // A report must not fail the step.
+  }
+  return encodeStructured(messageOf(error).slice(0, REASON_LENGTH_MAX), LAST_ERROR);
+}
 
 /** Call this before the step, which may change the outcome in place and then throw. */
 export function copyOfOutcome(outcome: Outcome): StoredOutcome {

@@ -5,6 +5,7 @@ import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import type { MailboxWatcher, PortContext, ThreadContext } from '../../../runtime/host/binding.js';
 import { processClock } from '../../../runtime/host/clock.js';
 import {
+  ATTEMPT_FAILED_EVENT,
   IGNORED_MESSAGE_EVENT,
   OVERFLOW_EVENT,
   STEP_FAILED_EVENT,
@@ -134,9 +135,7 @@ export function threadHost(
   context.onStop(() => reporter.stop({ isLast: isClosing() }));
   const report = boundedReports(context);
   if (rejections !== undefined) context.onStop(rejections.addReporter(report));
-  const addCount = (counter: number, count: number): void => {
-    counts[counter] = (counts[counter] as number) + count;
-  };
+  const { addCount, setCount } = countersOf(counts);
   const reportException: MachineHost['reportException'] = (name, problem, error, fate) => {
     addCount(ACTOR_COUNTERS.exceptions, 1);
     const message = `${name === context.name ? '' : `${name}: `}${problem}: ${messageOf(error)}`;
@@ -156,6 +155,7 @@ export function threadHost(
       reporter.actor = queries;
     },
     addCount,
+    setCount,
     observe: (name, before, event, after, effects) => {
       if (thread.isObserved()) thread.shownChanged(name, { before, event, after, effects });
     },
@@ -201,14 +201,27 @@ export function threadHost(
     reportRejection: (name, action, error) => {
       reportException(name, `the promise of the action '${action}' was rejected`, error);
     },
-    isFirstDrop: (invoke) => {
-      // A restart may have loaded an edited machine.
-      const at = indexOfInvoke(spec.machine, invoke);
-      return at < reportedInvokes.length && Atomics.exchange(reportedInvokes, at, 1) === 0;
-    },
+    isFirstDrop: (invoke) => isFirstReport(reportedInvokes, indexOfInvoke(spec.machine, invoke)),
     reportDrop: (message) => report('warn', OVERFLOW_EVENT, message, { count: 1 }),
     reportIgnored: ignoredReporter(context, addCount),
+    reportRetry: retryReporter(context),
+    keepsErrors: true,
   };
+}
+
+function countersOf(counts: Float64Array): Required<Pick<MachineHost, 'addCount' | 'setCount'>> {
+  const setCount = (counter: number, count: number): void => {
+    counts[counter] = count;
+  };
+  return {
+    setCount,
+    addCount: (counter, count) => setCount(counter, (counts[counter] as number) + count),
+  };
+}
+
+/** The position may be too high, because a restart may have loaded an edited machine. */
+function isFirstReport(reported: Int32Array, at: number): boolean {
+  return at < reported.length && Atomics.exchange(reported, at, 1) === 0;
 }
 
 function ignoredReporter(
@@ -221,6 +234,18 @@ function ignoredReporter(
     addCount(ACTOR_COUNTERS.ignored, 1);
     const message = `ignored '${type}' from '${sender}', because '${receiver}' is in a final state`;
     report('warn', IGNORED_MESSAGE_EVENT, message, { sender, receiver, type, count: 1 });
+  };
+}
+
+function retryReporter(context: PortContext): Required<MachineHost>['reportRetry'] {
+  // These have a limit of their own, so that a provider's outage cannot hide an exception.
+  const report = boundedReports(context);
+  return (name, { invoke: { id, src }, error, ...numbers }) => {
+    const { attempt, maxAttempts, delayMs } = numbers;
+    const failed = `attempt ${attempt} of ${maxAttempts} of '${id}' in '${name}' failed`;
+    const message = `${failed}, and the next starts in ${delayMs} ms: ${messageOf(error)}`;
+    const fields = { name, id, src, ...numbers, error: describeFailure(error), count: 1 };
+    report('warn', ATTEMPT_FAILED_EVENT, message, fields);
   };
 }
 
