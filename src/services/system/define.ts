@@ -166,7 +166,7 @@ export type SystemStub<Memory = Any, Tools = unknown, Input = Any> = (
 /**
  * The additional tools of a stub that stands for a callback or an observable. The stub runs until
  * the machine leaves the state, or until the stub throws or calls `complete`. It may return a
- * cleanup function.
+ * cleanup function. The stub of a child machine runs in that way if it calls one of these tools.
  *
  * @example
  * const echo: SystemStub<unknown, CallbackTools> = ({ receive, sendBack, after }) => {
@@ -182,8 +182,8 @@ export interface CallbackTools {
   after(ms: number, run: () => void): void;
   /** Passes the next value of an observable to `onSnapshot`. */
   next(value: unknown): void;
-  /** Ends an observable, which takes `onDone`. */
-  complete(): void;
+  /** Ends an observable or a child machine, which takes `onDone`. Only a machine has an output. */
+  complete(output?: unknown): void;
 }
 
 /** The stubs with these names, for a union of machines. The compiler infers `Names`. */
@@ -254,7 +254,7 @@ export interface SystemSource<
   readonly within?: SystemCheck<M, Memory, FamilyTools<F>>;
   /** The model that the `call` and `return` events of the actors must fit, such as `models.kv`. */
   readonly linearizable?: Model<Any>;
-  /** Replaces each invoke, by the name of its logic or by its id. */
+  /** Replaces an invoke or a child at any depth, by the name of its logic or by its id. */
   readonly stubs?: StubsFor<M[keyof M] | F[keyof F], Memory, StubNames>;
 }
 

@@ -1,5 +1,5 @@
 /** Finds the actor logic that a machine and its children can run. */
-import type { AnyActorLogic, AnyStateMachine } from 'xstate';
+import { type AnyActorLogic, type AnyStateMachine, fromPromise } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { actionsOf } from '../../../actors/unsupported-features.js';
 import { catalogOf, isMachine, kindOf, nodesOf } from '../../runtime/xstate/internals.js';
@@ -24,7 +24,12 @@ export interface LogicName {
   readonly within?: readonly string[];
   /** Set instead of `within` for logic without a name. It is not enumerable. */
   readonly logic?: AnyActorLogic;
+  /** The logic is a machine that a stub replaces. Only a simulation or a test sets this. */
+  readonly isStub?: true;
 }
+
+/** The logic of a child machine that a stub replaces. It makes the child a job, and never runs. */
+export const MACHINE_STUB: AnyActorLogic = fromPromise(async () => {});
 
 const logics = new WeakMap<AnyStateMachine, readonly TreeLogic[]>();
 const parents = new WeakMap<AnyStateMachine, boolean>();
@@ -60,8 +65,9 @@ export function machinesOf(root: AnyStateMachine): AnyStateMachine[] {
 /** Returns the logic that an invoke runs. Undefined if an edit has removed that logic. */
 export function logicOf(
   root: AnyStateMachine,
-  { logic, within, src }: LogicName,
+  { logic, within, src, isStub }: LogicName,
 ): AnyActorLogic | undefined {
+  if (isStub) return MACHINE_STUB;
   if (logic !== undefined) return logic;
   let owner: AnyActorLogic | undefined = root;
   for (const name of within ?? []) owner = logicIn(owner, name);

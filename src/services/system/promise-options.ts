@@ -53,7 +53,7 @@ export function nameIn(
   invoke: Invoke,
 ): string | undefined {
   const name = [invoke.id, invoke.src].find((it) => Object.hasOwn(options, it));
-  return name !== undefined && invokesPromise(machine, invoke) ? name : undefined;
+  return name !== undefined && !invoke.isStub && invokesPromise(machine, invoke) ? name : undefined;
 }
 
 export function invokesPromise(machine: AnyStateMachine, invoke: Invoke): boolean {

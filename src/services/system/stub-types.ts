@@ -5,21 +5,37 @@
  * invoke only if `types.children` declares the id, or the invoke belongs to the root state. An
  * unknown name may therefore be a valid id, and the compiler can reject only a likely typo.
  */
-import type { InputFrom, StateMachine } from 'xstate';
+import type { AnyStateMachine, InputFrom, StateMachine } from 'xstate';
 
 // biome-ignore lint/suspicious/noExplicitAny: an untyped machine must accept every stub.
 type Any = any;
 
 /** The logics and the actions of `setup`, for each machine of a union. */
 // biome-ignore format: a line for each of the 14 arguments would hide the two that matter.
-type SetupOf<Machine> = Machine extends StateMachine<
+type OwnSetupOf<Machine> = Machine extends StateMachine<
   Any, Any, Any, infer Logic, infer Action, Any, Any, Any, Any, Any, Any, Any, Any, Any
 > ? { logic: Logic; action: Action } : never;
 
-type LogicOf<Machine> = SetupOf<Machine>['logic'];
-type IdOf<Machine> = NonNullable<LogicOf<Machine>['id']>;
+/** The logic of `AnyStateMachine` is `any`, which would have children without end. */
+type MachinesAmong<Logic> = Logic extends { logic: infer Actor }
+  ? unknown extends Actor
+    ? never
+    : Extract<Actor, AnyStateMachine>
+  : never;
+
+/** The machines, and their child machines at any depth. */
+type TreeOf<Machine, Found = never> = [Machine] extends [never]
+  ? Found
+  : TreeOf<MachinesAmong<OwnSetupOf<Machine>['logic']>, Found | Machine>;
+
+/** The compiler cannot tell which keys the result of a recursive type has. */
+type FieldOf<Type, Key> = Type[Key & keyof Type];
+
+type SetupOf<Machine> = OwnSetupOf<TreeOf<Machine>>;
+type LogicOf<Machine> = FieldOf<SetupOf<Machine>, 'logic'>;
+type IdOf<Machine> = NonNullable<FieldOf<LogicOf<Machine>, 'id'>>;
 /** This is `string` if one of the machines is untyped. */
-type SourceOf<Machine> = LogicOf<Machine>['src'];
+type SourceOf<Machine> = FieldOf<LogicOf<Machine>, 'src'>;
 type Literal<Name> = string extends Name ? never : Name & string;
 
 /** The names that the type has for a logic: its own, and its declared ids. */
@@ -31,7 +47,9 @@ type NamesOfLogic<Logic> = Logic extends { src: infer Source; id: infer Id }
 type GeneratedName = `${number}.${string}` | `xstate.invoke.${string}`;
 
 type KnownName<Machine> =
-  NamesOfLogic<LogicOf<Machine>> | SetupOf<Machine>['action']['type'] | GeneratedName;
+  | NamesOfLogic<LogicOf<Machine>>
+  | FieldOf<FieldOf<SetupOf<Machine>, 'action'>, 'type'>
+  | GeneratedName;
 
 type InputsOf<Logic, Name> = Logic extends { logic: infer Actor }
   ? Name extends NamesOfLogic<Logic>

@@ -1,10 +1,12 @@
 /** The call of a stub for one invoke. The seeds and the exhaustive search both use it. */
+import type { AnyActorLogic } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { CallbackTools, SystemDefinition, SystemStub } from '../../services/system/define.js';
 import type { Invoke, Outcome } from '../../services/system/storage/records.js';
+import { isPromise } from '../../services/system/supported.js';
 
 /** The parts of a run that a stub can use. `memory` is read only if the stub reads it. */
 export interface StubWorld {
@@ -24,6 +26,22 @@ export function stubNameOf(
   return [id, src].find((name) => Object.hasOwn(stubs, name));
 }
 
+export function hasStub(system: SystemDefinition, child: Pick<Invoke, 'id' | 'src'>): boolean {
+  return stubNameOf(system, child) !== undefined;
+}
+
+/** The name that errors suggest for a stub. Inline logic has only a generated name. */
+export function suggestedName({ id, src }: Pick<Invoke, 'id' | 'src'>): string {
+  return src.startsWith('xstate.') ? id : src;
+}
+
+export function missingStub(invoke: Pick<Invoke, 'id' | 'src'>, logic: AnyActorLogic): string {
+  const example = isPromise(logic) ? '({ input }) => result' : '({ sendBack, after }) => {}';
+  const name = suggestedName(invoke);
+  const remedy = `add stubs: { '${name}': ${example} } to defineSystem`;
+  return `the invoke '${name}' has no stub, and a simulation does no real I/O; ${remedy}`;
+}
+
 export class StubCall {
   /** The stub's key in `stubs`. */
   readonly name: string;
@@ -31,6 +49,8 @@ export class StubCall {
   misuse: string | undefined;
   /** The options that `choose` has returned, for the story. Its reader empties the list. */
   chosen: unknown[] = [];
+  /** The tools that `runPromise` gives to the stub of a machine. */
+  machineTools: CallbackTools | undefined;
   readonly #stub: SystemStub;
   readonly #actor: Address;
   readonly #invoke: Invoke;
@@ -47,10 +67,12 @@ export class StubCall {
   runPromise(world: StubWorld): unknown {
     const refuse = (): void => {
       const rule = 'so its stub can only return a result, or throw';
-      this.misuse ??= `'${this.#invoke.src}' is a promise, ${rule}`;
+      this.misuse ??= this.#invoke.isStub
+        ? `the stub '${this.name}' runs like a callback`
+        : `'${this.#invoke.src}' is a promise, ${rule}`;
     };
     const tools = { sendBack: refuse, receive: refuse, after: refuse, next: refuse };
-    return copyData(this.run(world, { ...tools, complete: refuse }));
+    return copyData(this.run(world, this.machineTools ?? { ...tools, complete: refuse }));
   }
 
   /** The exhaustive search runs one call many times, so each run gets its own input. */

@@ -1,27 +1,30 @@
-/** Runs the user's stubs instead of the invoked promises, callbacks and observables. */
+/** Runs the user's stubs instead of the invoked promises, callbacks, observables and machines. */
 import type { AnyActorLogic, AnyEventObject } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
-import { catalogOf } from '../../runtime/xstate/internals.js';
+import { kindOf } from '../../runtime/xstate/internals.js';
 import type { CallbackTools, SystemActor, SystemDefinition } from '../../services/system/define.js';
 import type { InvokeListener, RunningInvoke } from '../../services/system/host.js';
 import { logicOf } from '../../services/system/logics.js';
 import { DELAY_MICROS_MAX } from '../../services/system/stepping/stepper.js';
 import type { Invoke, Outcome } from '../../services/system/storage/records.js';
-import { hasOnSnapshot, invokesOf, isPromise } from '../../services/system/supported.js';
+import { hasOnSnapshot, isPromise } from '../../services/system/supported.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
+import { placedMachines } from './child-machines.js';
 import { isCode } from './coverage.js';
-import { specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
 import { ID_OWNERS } from './random-ids.js';
-import { outcomeOf, StubCall, type StubWorld, stubNameOf } from './stub-call.js';
+import { hasStub, missingStub, outcomeOf, StubCall, type StubWorld } from './stub-call.js';
 import type { SystemRun } from './system-run.js';
 import { invokeText, valueText } from './words.js';
 
 /** Without a fault, a stub runs within this time, and its result takes as long again. */
 export const STUB_MICROS_MAX = 5_000;
+
+/** Stands for an invoke that has no stub. */
+export const NOT_RUNNING: RunningInvoke = { isPromise: true, send: () => {}, stop: () => {} };
 
 interface StubParts extends Pick<StubWorld, 'pick'> {
   readonly memory: unknown;
@@ -49,17 +52,20 @@ export type StubRun = StubStart & { readonly stub: StubCall };
 /** Returns the position of an option. `caller` is the actor or the member that invokes the stub. */
 type Chooser = (caller: Address, stub: string, options: readonly unknown[]) => number | undefined;
 
-/** Throws `USAGE` if an invoke has no stub. */
+/** A callback whose stub has yet to run. */
+interface Callback extends RunningInvoke {
+  readonly tools: CallbackTools;
+  /** Runs the stub, whose result may be a cleanup. */
+  begin(stub: () => unknown): void;
+  end(outcome: Outcome): void;
+}
+
+/** Throws `USAGE` if an invoke has no stub. A spawn without a stub fails when it happens. */
 export function assertStubs(system: SystemDefinition): void {
-  for (const { machine } of specsOf(system).values()) {
-    for (const { id, src } of invokesOf(machine)) {
-      if (stubNameOf(system, { id, src: String(src) }) !== undefined) continue;
-      const logic = catalogOf(machine).get(String(src)) as AnyActorLogic;
-      const example = isPromise(logic) ? '({ input }) => result' : '({ sendBack, after }) => {}';
-      const name = String(src).startsWith('xstate.') ? id : src;
-      const remedy = `add stubs: { '${name}': ${example} } to defineSystem`;
-      throw usage(`the invoke '${name}' has no stub, and a simulation does no real I/O; ${remedy}`);
-    }
+  const invoked = placedMachines(system).filter(({ isInvoked }) => isInvoked);
+  for (const { logic, src, ids } of invoked.flatMap(({ logics }) => logics)) {
+    const id = ids.find((id) => !hasStub(system, { id, src }));
+    if (id !== undefined && kindOf(logic) === 'job') throw usage(missingStub({ id, src }, logic));
   }
 }
 
@@ -78,17 +84,54 @@ export class Stubs {
 
   start(start: StubStart): RunningInvoke {
     const { name, spec, invoke, listener } = start;
+    const logic = logicOf(spec.machine, invoke) as AnyActorLogic;
+    if (!hasStub(this.#run.system, invoke)) {
+      this.#run.violate('exception', `${name}: ${missingStub(invoke, logic)}`, [name]);
+      return NOT_RUNNING;
+    }
     const call = { ...start, stub: new StubCall(this.#run.system, name, invoke) };
     const publish = (context: unknown): void => {
       if (!hasOnSnapshot(spec.machine, invoke)) return;
       const snapshot = { status: 'active', context: copyData(context), input: invoke.input };
       listener.send({ type: `xstate.snapshot.${invoke.id}`, snapshot });
     };
+    if (invoke.isStub) return this.#startMachine(call, publish);
     // XState reports a first snapshot, without a value, for every kind of logic.
     publish(undefined);
-    const logic = logicOf(spec.machine, invoke) as AnyActorLogic;
-    if (!isPromise(logic)) return this.#startCallback(call, publish);
-    return this.#parts.startPromise?.(call) ?? this.#startPromise(call);
+    if (isPromise(logic)) return this.#parts.startPromise?.(call) ?? this.#startPromise(call);
+    // The stub starts at once, as a callback does.
+    const callback = this.#callbackOf(call, publish);
+    callback.begin(() => this.#callStub(call, (world) => call.stub.run(world, callback.tools)));
+    return callback;
+  }
+
+  /** The stub of a machine runs as a promise, and continues as a callback if it uses its tools. */
+  #startMachine(call: StubRun, next: CallbackTools['next']): RunningInvoke {
+    const callback = this.#callbackOf(call, next);
+    let isCallback = false;
+    const watched = Object.entries(callback.tools).map(([name, tool]) => {
+      const use = (...args: unknown[]): unknown => {
+        isCallback = true;
+        return Reflect.apply(tool, undefined, args);
+      };
+      return [name, use];
+    });
+    call.stub.machineTools = Object.fromEntries(watched);
+    /** The events for the child wait here until the stub has returned. */
+    let early: AnyEventObject[] | undefined = [];
+    const settle = (outcome: Outcome): void => {
+      if (isCallback && 'output' in outcome) callback.begin(() => outcome.output);
+      else callback.end(outcome);
+      for (const event of early ?? []) callback.send(event);
+      early = undefined;
+    };
+    const first = { ...call, listener: { ...call.listener, settle } };
+    const promise = this.#parts.startPromise?.(first) ?? this.#startPromise(first);
+    const stop = (): void => {
+      promise.stop();
+      callback.stop();
+    };
+    return { isPromise: false, send: (event) => early?.push(event) ?? callback.send(event), stop };
   }
 
   /** As with real I/O, an abort or a crash may or may not prevent the effect. */
@@ -125,8 +168,8 @@ export class Stubs {
     return { isPromise: true, send: () => {}, stop };
   }
 
-  /** The stub starts at once, as a callback does. A crash ends it without its cleanup. */
-  #startCallback(call: StubRun, next: CallbackTools['next']): RunningInvoke {
+  /** A crash ends a callback without its cleanup. */
+  #callbackOf(call: StubRun, next: CallbackTools['next']): Callback {
     const { context, listener } = call;
     const receivers: ((event: AnyEventObject) => void)[] = [];
     const timers = new Set<() => void>();
@@ -152,9 +195,10 @@ export class Stubs {
       sendBack: (event) => isStopped || listener.send(copyData(event)),
       receive: (receiver) => receivers.push(receiver),
       next: (value) => isStopped || next(value),
-      complete: () => end({ output: undefined }),
+      complete: (output) => end({ output: call.invoke.isStub ? copyData(output) : undefined }),
       after: (ms, work) => {
         if (!(ms >= 0)) throw usage(`after() needs a number of milliseconds, not ${String(ms)}`);
+        if (isStopped) return;
         const cancel = context.after(Math.min(Math.round(ms * 1000), DELAY_MICROS_MAX), () => {
           timers.delete(cancel);
           guarded(work);
@@ -162,13 +206,15 @@ export class Stubs {
         timers.add(cancel);
       },
     };
-    guarded(() => {
-      cleanup = this.#callStub(call, (world) => call.stub.run(world, tools));
-    });
+    const begin: Callback['begin'] = (stub) => {
+      guarded(() => {
+        cleanup = stub();
+      });
+    };
     const send = (event: AnyEventObject): void => {
       for (const receiver of receivers) guarded(() => receiver(copyData(event)));
     };
-    return { isPromise: false, send, stop };
+    return { isPromise: false, send, stop, tools, begin, end };
   }
 
   /** Calls the stub itself, and notes that for the summary. */

@@ -24,6 +24,7 @@ import type { SystemNames } from '../../services/system/messaging/addresses.js';
 import { sharedCounters } from '../../services/system/threads/feed.js';
 import { type HostInput, threadHost } from '../../services/system/threads/thread-host.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
+import { hasStub } from '../system-sim/stub-call.js';
 import { connect } from './channel.js';
 import type { Monitor } from './monitor.js';
 import type { Scheduler } from './scheduler.js';
@@ -177,6 +178,7 @@ export class TestActor {
       links: { ...(host.links as LinkHost), probes: false },
       monotonicMs: () => scheduler.now() / 1000,
       unixMs: scheduler.unixMs,
+      hasStub: (child) => hasStub(monitor.system, child),
       run: (name, step, event) => {
         stepErrors = [];
         try {

@@ -4,16 +4,16 @@ import { copyData } from '../../../actors/copy-data.js';
 import { actionsOf } from '../../../actors/unsupported-features.js';
 import { usage } from '../../runtime/support/errors.js';
 import { listOf } from '../../runtime/support/list-of.js';
-import { nodesOf } from '../../runtime/xstate/internals.js';
+import { kindOf, nodesOf } from '../../runtime/xstate/internals.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import type { RunningInvoke } from '../../services/system/host.js';
+import { logicsOf, machinesOf } from '../../services/system/logics.js';
 import type { Outcome } from '../../services/system/storage/records.js';
-import { invokesOf } from '../../services/system/supported.js';
 import { specsOf } from '../system-sim/families.js';
 import { firstMemory } from '../system-sim/memory.js';
 import { ID_OWNERS } from '../system-sim/random-ids.js';
-import { stubNameOf } from '../system-sim/stub-call.js';
-import { type StubRun, type StubStart, Stubs } from '../system-sim/stubs.js';
+import { hasStub, suggestedName } from '../system-sim/stub-call.js';
+import { NOT_RUNNING, type StubRun, type StubStart, Stubs } from '../system-sim/stubs.js';
 import type { Monitor } from './monitor.js';
 
 /** `choose` takes its first option, so a module's stubs can put the usual result there. */
@@ -21,14 +21,20 @@ const pick = (): number => 0;
 
 /** Throws `USAGE` for a stub that replaces nothing, because the test would pass without it. */
 export function withStubs(system: SystemDefinition, stubs: object): SystemDefinition {
-  const invokes = [...specsOf(system).values()].flatMap(({ machine }) => invokesOf(machine));
-  const actions = [...specsOf(system).values()].flatMap(({ machine }) => actionNamesOf(machine));
-  const names = new Set(invokes.flatMap(({ id, src }) => [id, String(src)]));
+  const roots = [...specsOf(system).values()].map(({ machine }) => machine);
+  const invokes = roots.flatMap(logicsOf).flatMap(({ logic, src, ids }) => {
+    // A reducer does no I/O. The id of a spawned child is not known before its spawn.
+    if (kindOf(logic) === 'reducer') return [];
+    return (ids.length > 0 ? ids : [src]).map((id) => ({ id, src }));
+  });
+  const actions = roots.flatMap(machinesOf).flatMap(actionNamesOf);
+  const names = new Set(invokes.flatMap(({ id, src }) => [id, src]));
   const all = { ...system.stubs, ...stubs };
   for (const [name, stub] of Object.entries(stubs)) {
     if (typeof stub !== 'function') throw usage(`the stub '${name}' must be a function`);
     if (!names.has(name) && !actions.includes(name)) {
-      const known = names.size > 0 ? `use one of ${listOf([...new Set(invokes.map(nameOf))])}` : '';
+      const suggested = [...new Set(invokes.map(suggestedName))];
+      const known = names.size > 0 ? `use one of ${listOf(suggested)}` : '';
       throw usage(`the stub '${name}' matches no invoke; ${known || 'the system has none'}`);
     }
     // A stub for an id precedes one for a logic, so the module's stub would hide the test's.
@@ -43,10 +49,6 @@ function actionNamesOf(machine: AnyStateMachine): string[] {
   const declared = [...nodesOf(machine).values()].flatMap(actionsOf);
   const inline = declared.flatMap((it) => (typeof it === 'function' ? it.name : []));
   return [...Object.keys(machine.implementations.actions), ...inline];
-}
-
-function nameOf({ id, src }: { id: string; src: unknown }): string {
-  return String(src).startsWith('xstate.') ? id : String(src);
 }
 
 export class TestStubs {
@@ -66,11 +68,14 @@ export class TestStubs {
   }
 
   start(start: StubStart): RunningInvoke {
-    if (stubNameOf(this.#monitor.system, start.invoke)) return this.#stubs.start(start);
-    const name = nameOf(start.invoke);
-    const remedy = `pass stubs: { '${name}': () => result } to testSystem`;
+    if (hasStub(this.#monitor.system, start.invoke)) return this.#stubs.start(start);
+    const name = suggestedName(start.invoke);
+    const remedy =
+      start.invoke.logic === undefined
+        ? `pass stubs: { '${name}': () => result } to testSystem`
+        : 'name the spawned logic in setup({ actors }), and pass a stub with that name';
     this.#monitor.fail('USAGE', `the invoke '${name}' has no stub; ${remedy}`);
-    return { isPromise: true, send: () => {}, stop: () => {} };
+    return NOT_RUNNING;
   }
 
   #startPromise({ stub, random, listener }: StubRun): RunningInvoke {

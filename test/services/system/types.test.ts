@@ -102,6 +102,21 @@ export function requests(loose: SystemRequests): void {
   defineSystem({ families, requests: { order: ['pay'] } });
 }
 
+export function stubsOfChildren(anyChild: AnyStateMachine): void {
+  const branch = setup({ actors: { till } }).createMachine({});
+  const chain = { machine: setup({ actors: { branch } }).createMachine({}) };
+  const actors = { chain };
+  defineSystem({ actors, stubs: { charge: ({ input }) => input.cents, branch: () => 1 } });
+  // @ts-expect-error: the input of the grandchild's promise has no such field.
+  defineSystem({ actors, stubs: { charge: ({ input }) => input.cent } });
+  // @ts-expect-error: the input of the machine has no such field.
+  testSystem(defineSystem({ actors }), { stubs: { till: ({ input }) => input.cent } });
+  // @ts-expect-error: the name has a typo.
+  defineSystem({ actors, stubs: { chrage: () => 1 } });
+  const loose = setup({ actors: { anyChild } }).createMachine({});
+  defineSystem({ actors: { loose: { machine: loose } }, stubs: { anything: () => 1 } });
+}
+
 export function inputs(machine: AnyStateMachine, source: SystemSource): void {
   defineSystem({ actors: tills, families }) satisfies SystemDefinition;
   defineSystem({ actors: { a: { machine }, b: { machine: untyped, input: 1 } } });

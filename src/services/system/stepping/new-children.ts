@@ -7,6 +7,7 @@ import { copyData } from '../../../../actors/copy-data.js';
 import { type Actor, catalogOf, isMachine, kindOf } from '../../../runtime/xstate/internals.js';
 import { type Child, type ChildRef, jobSnapshot } from '../child-table.js';
 import type { SystemActor } from '../define.js';
+import { MACHINE_STUB } from '../logics.js';
 import { listOfFields } from '../storage/initial-fields.js';
 import { invokesOf, unnamedLogicError } from '../supported.js';
 import type { ChildScope } from './child-scope.js';
@@ -67,6 +68,7 @@ export function firstStateOf(
   if (!isMachine(logic)) {
     // The job itself runs outside the step, so only that copy knows an observable's value.
     const unknown = 'context' in start() ? ['context'] : [];
+    if (logic === MACHINE_STUB) unknown.push('context', 'value', 'matches', 'hasTag', 'can');
     const state = { status: 'active', output: undefined, error: undefined, input };
     return { snapshot: jobSnapshot(state, unknown), fields: undefined };
   }

@@ -162,6 +162,8 @@ export interface StepperHost {
    * machine can read must not make two states differ.
    */
   readonly keepsErrors?: boolean;
+  /** Whether a stub has this child's name. A child machine with a stub runs as a job. */
+  hasStub?(child: Pick<Invoke, 'id' | 'src'>): boolean;
   /** Applies `concurrency`. A seed has no limits, but uses this to start attempts late. */
   readonly slots?: InvokeSlots;
   /** Receives each microstep, even if no transition takes its event. The root has no `path`. */

@@ -44,6 +44,7 @@ import {
   unknownFieldsOf,
 } from '../child-table.js';
 import type { SystemActor } from '../define.js';
+import { MACHINE_STUB } from '../logics.js';
 import type { SystemNames } from '../messaging/addresses.js';
 import { assertEvent, plainEvent, RESTORED } from '../messaging/messages.js';
 import { nameOfPeer, type Peer, peer, peerData, withSender } from '../messaging/peers.js';
@@ -77,6 +78,7 @@ export interface TreeHost extends Pick<ScopeParts, 'system' | 'logger'> {
   readonly host: {
     readonly names: SystemNames;
     readonly cluster?: ClusterVersionSource | undefined;
+    hasStub?(child: Pick<Invoke, 'id' | 'src'>): boolean;
   };
   /** Receives an event that is sent to a child between the steps. */
   sendLate(event: AnyEventObject, to: ChildRef): void;
@@ -211,7 +213,6 @@ export class Tree {
   /** Turns an actor that XState is constructing into a child. */
   adopt(actor: Actor): void {
     const { spec, host, self } = this.#host;
-    const { logic } = actor;
     const options = actor.options as SpawnOptions;
     if (!hasClusterVersion8(host.cluster)) {
       const problem = `${this.#where} starts a child, and children need cluster version 8`;
@@ -222,6 +223,8 @@ export class Tree {
     const src = nameOfLogic(options, parent?.logic ?? spec.machine, { spec, where: this.#where });
     const number = this.#registry.reserveNumber(parent?.path ?? []);
     const id = options.id ?? `x:${number}`;
+    const isStub = host.hasStub?.({ id, src: src ?? id }) && isMachine(actor.logic);
+    const logic = isStub ? MACHINE_STUB : actor.logic;
     const child: Child = {
       ref: turnIntoRef(actor, { ...peerData(self.$peer), $child: number, id }),
       parent: parent?.ref.$child ?? ROOT,
@@ -445,17 +448,19 @@ export class Tree {
       within.unshift(this.#registry.get(at).src);
     }
     const { id, $child: child } = ref;
-    const invoke = { id, src: src ?? id, input: snapshot.input, child, isSynced };
+    const stub = logic === MACHINE_STUB && { isStub: true as const };
+    const invoke = { id, src: src ?? id, input: snapshot.input, child, isSynced, ...stub };
     if (src === undefined || within.includes(undefined)) return defineHidden(invoke, { logic });
     return { ...invoke, within: within as string[] };
   }
 
   /** Ends a job. As in a flat machine, only the event has the result of an invoked one. */
-  #settle({ ref, src, parent, snapshot }: Child, { event }: Destination): void {
+  #settle({ ref, src, logic, parent, snapshot }: Child, { event }: Destination): void {
     const owner = parent === ROOT ? this.#host.spec.machine : this.#registry.get(parent).logic;
     const { output, error } = event;
     const result = { status: 'error' in event ? 'error' : 'done', output, error };
-    const kept = isInvokedBy(owner as AnyStateMachine, ref.id, src)
+    const isInvoked = logic !== MACHINE_STUB && isInvokedBy(owner as AnyStateMachine, ref.id, src);
+    const kept = isInvoked
       ? jobSnapshot({ status: result.status }, [...unknownFieldsOf(snapshot), 'output', 'error'])
       : endedJob(snapshot, result);
     this.#registry.change(ref.$child, { snapshot: kept });

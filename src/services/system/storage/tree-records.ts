@@ -22,7 +22,7 @@ import {
   setChildTable,
   unknownFieldsOf,
 } from '../child-table.js';
-import { logicIn } from '../logics.js';
+import { logicIn, MACHINE_STUB } from '../logics.js';
 import { declaredWork } from './declared-work.js';
 
 /** The entries of a snapshot's `children`. */
@@ -43,7 +43,7 @@ type StoredChild = readonly [
 
 type StoredState =
   | readonly [kind: 'reducer', snapshot: Snapshot]
-  | readonly [kind: 'job', known: Snapshot, unknownFields: readonly string[]]
+  | readonly [kind: 'job', known: Snapshot, unknownFields: readonly string[], isStub?: true]
   | readonly [
       kind: 'machine',
       machine: string,
@@ -82,7 +82,8 @@ export function storedTreeOf(root: AnyMachineSnapshot, table: ChildTable): Store
   return [table.firstFree, childRefsIn(root), children];
 }
 
-function storedStateOf({ kind, snapshot: given, version, fields }: Child): StoredState {
+function storedStateOf({ kind, logic, snapshot: given, version, fields }: Child): StoredState {
+  if (logic === MACHINE_STUB) return ['job', given, unknownFieldsOf(given), true];
   if (kind === 'job') return [kind, given, unknownFieldsOf(given)];
   const snapshot = given as AnyMachineSnapshot;
   // A wrapper of a machine may have thrown before it had a snapshot.
@@ -99,8 +100,9 @@ export function childRecordsOf([, , stored]: StoredTree, root: AnyStateMachine):
   for (const [ref, parent, src, systemId, isSynced, isRunning, ...state] of stored) {
     const above = records.get(parent);
     const owner: AnyActorLogic | undefined = parent === ROOT ? root : above?.logic;
-    const found = src === undefined ? undefined : logicIn(owner, src);
     const [kind] = state;
+    const named = src === undefined ? undefined : logicIn(owner, src);
+    const found = state[0] === 'job' && state[3] && isMachine(named) ? MACHINE_STUB : named;
     records.set(ref.$child, {
       ref,
       parent,
