@@ -1,3 +1,3 @@
-/** The tests of `chaos.system.test.ts`, with a hundred kills of the whole process. */
+/** The tests of `chaos.extended.test.ts`, with a hundred kills of the whole process. */
 process.env['CONCLAVE_KILLS'] ??= '100';
-await import('./chaos.system.test.js');
+await import('./chaos.extended.test.js');
