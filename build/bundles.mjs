@@ -116,7 +116,7 @@ function makeCliBundle() {
   const isInside = (path, importer) =>
     /\bcommands(\.js$|[\\/])/.test(relative(DIST, importer))
       ? BUNDLED_COMMANDS.some((it) => path.startsWith(`./${it}-`))
-      : !COMPILER.test(path) && path !== './exposition.js';
+      : !COMPILER.test(path) && !['./exposition.js', './serve-system.js'].includes(path);
   const entry = "export * from './tools/cli/run.js'; export * from './tools/cli/commands.js';";
   return bundleInChunks(optionsOf('cli', entry, [externalLazyImports(isInside)]));
 }

@@ -48,6 +48,7 @@ export const EXCEPTIONS = [
       'src/services/redis/requests/store.ts',
       'src/store/clients/base-client.ts',
       'src/store/remote/remote-store.ts',
+      'src/store/remote/server-connector.ts',
     ],
   },
   {

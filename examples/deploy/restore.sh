@@ -51,7 +51,9 @@ data_dir=${BASH_REMATCH[2]}
 start_pod 'emptyDir: {}'
 verified=$(restore --verify)
 echo "$verified"
-[[ $verified = *"a backup of 'redis'"* ]] || fail "$backup is not a backup of 'conclave serve'"
+content=redis
+if [[ $pod_spec = *'"--system'* ]]; then content=system; fi
+[[ $verified = *"a backup of '$content'"* ]] || fail "$backup is not a backup of 'conclave serve'"
 
 # Check that the manifest describes the cluster that will be deleted. With --namespace, kubectl
 # rejects a manifest that names another namespace.

@@ -7,6 +7,7 @@ import { resolve as resolvePath } from 'node:path';
 import type { GroupId } from '../../machines/shards/configuration.js';
 import { hasLayout } from '../runtime/storage/files/layout-file.js';
 import { type Abortable, abortableCall, aborted, signalOf } from '../runtime/support/aborted.js';
+import { otherContent } from '../runtime/support/content-kinds.js';
 import { usage } from '../runtime/support/errors.js';
 import { assertRealTimers } from '../runtime/support/fake-timers.js';
 import { BOOLEAN, checkOptions, FUNCTION, TIMEOUT } from '../runtime/support/misspelt.js';
@@ -74,7 +75,7 @@ export async function openStore<Service, T extends Topology = Topology>(
     const store = new Store(topology, content, options);
     // Only a `SharedContent` has remote clients.
     if (topology.peers !== undefined && !('check' in content)) {
-      topology.replicas.system.servers.acceptClient = refuseClients(content.name);
+      topology.replicas.system.servers.acceptClient = refuseClients(otherContent(content.name));
     }
     const service = await Promise.race([createService(store), aborted(signal)]);
     // A start that is refused must not change the directory, so the id is written only now.

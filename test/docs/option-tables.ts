@@ -25,7 +25,7 @@ const DECLARATIONS = new Declarations(ROOT, [
   'src/services/redis/server/tls-option.ts',
   'src/services/replicated/start-replicated.ts',
   'src/store/bootstrap/join-check.ts',
-  'src/store/remote/connect.ts',
+  'src/store/remote/first-connection.ts',
   'src/store/replicas/options.ts',
   'src/store/telemetry/telemetry.ts',
   'src/store/topology/sharded-topology.ts',

@@ -21,9 +21,9 @@ const overview = overviewOf(model);
 /** The arguments that precede the options of each function, static method and constructor. */
 const WITH_OPTIONS: Readonly<Record<string, readonly unknown[]>> = {
   ...withoutArguments(`ActorSystem.start RaftCluster.start Simulation SimulationSession checkDeploy
-    connectDurable connectStore defineSystem durableScenario mapReduce recover restore simulate
-    simulateVerified startDurable startKvServer startReplicated startServer startStore startSystem
-    startTelemetry verifyBackup`),
+    connectDurable connectStore connectSystem defineSystem durableScenario mapReduce recover restore
+    simulate simulateVerified startDurable startKvServer startReplicated startServer startStore
+    startSystem startTelemetry verifyBackup`),
   checkLinearizable: [[], undefined],
   drawMachine: [machine],
   instanceRef: ['order', '1'],

@@ -57,6 +57,7 @@ const INPUT_LIMITS = `
   src/services/redis/store/parts.ts PARTS_BYTES_MAX WHOLE_BYTES_MAX
   src/services/redis/store/reply.ts DEPTH_MAX
   src/services/system/calls/idempotency-keys.ts KEYS_BYTES_MAX
+  src/services/system/cluster/calls/caller-registry.ts CALLERS_MAX
   src/services/system/messaging/addresses.ts KEY_LENGTH_MAX
   src/services/system/messaging/messages.ts STORED_MESSAGE_BYTES_MAX depthMax errorBytesMax
   src/services/system/promise-options.ts CONCURRENCY_MAX
@@ -196,6 +197,7 @@ const NOT_LIMITS = `
   src/services/redis/store/strings/long-double.ts EXPONENT_MIN
   src/services/system/links/links.ts BACKLOG_UNIT_BYTES
   src/runtime/structured/structured.ts MARKED_BYTES_MAX
+  src/services/system/messaging/caller-table.ts CORRELATIONS_PER_CALLER SLOTS
   src/services/system/messaging/call-header.ts CALLERS_PER_SLOT CORRELATIONS_PER_SLOT
 `;
 

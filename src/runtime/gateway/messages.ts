@@ -172,7 +172,7 @@ export class MessageReader {
       kind,
       rpc: RPCS[type - MESSAGE] as Rpc,
       incarnation: view.getUint16(2, true),
-      correlation: view.getUint32(8, true) + view.getUint32(12, true) * TWO_32,
+      correlation: view.getUint32(8, true) + view.getInt32(12, true) * TWO_32,
       payload: new Uint8Array(buffer, byteOffset + HEADER_BYTES, length - HEADER_BYTES),
     });
   }

@@ -205,6 +205,13 @@ export class Endpoint implements Mailbox, Resident {
     for (const call of this.#calls.closeAll(node)) this.#fail(call, ': it is down');
   }
 
+  /** @internal Fails the pending requests up to this number. `why` ends the error's message. */
+  failUpTo(last: number, why: string): void {
+    const calls = this.#calls.closeAll();
+    for (const call of calls) if (call.correlation > last) this.#calls.open(call);
+    for (const call of calls) if (call.correlation <= last) this.#fail(call, `: ${why}`);
+  }
+
   /** Pending requests to the actor fail shortly, with its error as their `cause`. */
   actorCrashed(actor: Address, crash: Error, restartInMs?: number): void {
     const latest = this.#options.now() + LAST_REPLY_MICROS;

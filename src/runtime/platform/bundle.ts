@@ -52,6 +52,9 @@ export function bundle(name: string): string | undefined {
 export function bundleOfCommand(words: readonly string[]): string | undefined {
   if (words[0] === 'kv') return bundle('kv');
   const command = words.find((word) => !word.startsWith('-'));
+  // `serve --system` loads a user's module, and a config file may have that option.
+  const mayLoadModule = words.some((word) => /^--(system|config)(=|$)/.test(word));
+  if (command === 'serve' && mayLoadModule) return undefined;
   return command === undefined || BUNDLED_COMMANDS.includes(command) ? bundle('cli') : undefined;
 }
 

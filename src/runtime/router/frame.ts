@@ -145,7 +145,7 @@ export class FramePacker {
       (name === undefined ? 0 : REMOTE_FLAG << 8) |
       (header.incarnation << 16);
     words[at + 4] = header.correlation;
-    words[at + 5] = header.correlation / TWO_32;
+    words[at + 5] = Math.floor(header.correlation / TWO_32);
     words[at + 6] = Math.min(header.delayMicros, DELAY_MICROS_MAX);
     if (isNumbered) {
       words[at + 7] = header.message;
@@ -250,9 +250,9 @@ export function unpackFrames(
       lost: (flags & LOST_FLAG) !== 0,
       inOrder: (flags & IN_ORDER_FLAG) !== 0,
       incarnation: what >>> 16,
-      correlation: unsigned53(words, at + 4),
+      correlation: integerAt(words, at + 4),
       delayMicros: (words[at + 6] as number) >>> 0,
-      message: isNumbered ? unsigned53(words, at + 7) : 0,
+      message: isNumbered ? integerAt(words, at + 7) : 0,
       elsewhere,
     };
     deliver(header, packed.subarray(body, body + length));
@@ -265,6 +265,6 @@ function nameBytes(length: number): number {
   return 4 + ((length + 3) & ~3);
 }
 
-function unsigned53(words: Int32Array, at: number): number {
+function integerAt(words: Int32Array, at: number): number {
   return ((words[at] as number) >>> 0) + (words[at + 1] as number) * TWO_32;
 }

@@ -4,6 +4,8 @@
  * every process. The host therefore adds an offset to the correlation number of each request, and
  * subtracts it from that of each reply. The receiver only echoes the number, so it may run any
  * release.
+ *
+ * A negative number belongs to a remote caller whose request an endpoint relays. It gets no offset.
  */
 import type { Envelope, Outgoing } from '../../../actors/ports.js';
 
@@ -36,12 +38,14 @@ export class RequestNumbers {
   }
 
   toWire(correlation: number): number {
+    if (correlation < 0) return correlation;
     // The sum itself could exceed the range in which numbers are exact.
     const wrapped = correlation - (RANGE - this.#offset);
     return wrapped < 0 ? wrapped + RANGE : wrapped;
   }
 
   fromWire(correlation: number): number {
+    if (correlation < 0) return correlation;
     const own = correlation - this.#offset;
     return own < 0 ? own + RANGE : own;
   }

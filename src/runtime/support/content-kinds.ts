@@ -11,7 +11,10 @@ const KINDS: Readonly<Record<string, { readonly server: string; readonly client?
     server: "'conclave serve --durable' or startDurable",
     client: "connectDurable or 'conclave instances'",
   },
-  system: { server: "startSystem and its option 'join'" },
+  system: {
+    server: "startSystem and its option 'join', or 'conclave serve --system' and --join",
+    client: 'connectSystem',
+  },
   'state machine': { server: 'startReplicated' },
 };
 

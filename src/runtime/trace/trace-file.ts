@@ -54,7 +54,7 @@ const MESSAGE: Fields = {
   to: isString,
   kind: isOneOf(...MESSAGE_KINDS),
   rpc: isOneOf('none', 'request', 'reply'),
-  correlation: isCount,
+  correlation: Number.isSafeInteger,
   sizeBytes: isCount,
 };
 

@@ -14,7 +14,7 @@ export type { ApplyContext, ReadContext } from '../../../actors/rsm/state-machin
 export type { ShardConfiguration } from '../../../machines/shards/configuration.js';
 export type { Abortable } from '../../runtime/support/aborted.js';
 export type { RequestOptions } from '../../store/clients/base-client.js';
-export type { ConnectOptions } from '../../store/remote/connect.js';
+export type { ConnectOptions } from '../../store/remote/first-connection.js';
 export type { ReplicaGroupOptions } from '../../store/replicas/options.js';
 export type { MeasuredServer } from '../../store/topology/server-report.js';
 export type {

@@ -3,11 +3,8 @@
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { checkOptions, FUNCTION, type NamesOf, NUMBER } from '../../runtime/support/misspelt.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
-import {
-  CONNECT_OPTIONS,
-  type ConnectOptions,
-  connectToServers,
-} from '../../store/remote/connect.js';
+import { connectToServers } from '../../store/remote/connect.js';
+import { CONNECT_OPTIONS, type ConnectOptions } from '../../store/remote/first-connection.js';
 import { ownOrAttach } from '../../store/remote/shared-store.js';
 import {
   type CapacityOptions,

@@ -490,6 +490,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       fatalWork: this.fatalWork,
       isRestart: this.context.incarnation > 1,
       receipts: host.table?.receipts,
+      callers: host.callers,
       setTimer: (name, micros) => this.ports.timers.set(name, micros),
       setRow: (key, value) => this.#setRow(key, value),
       unixMs: () => host.unixMs(),

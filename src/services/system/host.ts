@@ -11,6 +11,7 @@ import type { MemberTimers } from './families/member-timers.js';
 import type { StoredLetter } from './links/dead-letters.js';
 import type { LetterQuery } from './links/letter-index.js';
 import type { LinkHost } from './links/link-host.js';
+import type { CallerTable } from './messaging/caller-table.js';
 import type { Delivery } from './messaging/delivery.js';
 import type { FailedAttempt, Step, StepperHost } from './stepping/stepper.js';
 import type { ActorState, Invoke, Outcome } from './storage/records.js';
@@ -114,6 +115,7 @@ export interface MachineHost extends StepperHost {
    */
   readonly links?: LinkHost;
   readonly table?: TablePort;
+  readonly callers?: CallerTable;
   /** See `fatal-work.ts`. A user's simulation has none. */
   readonly workMarks?: Float64Array;
   /** The application has set a supervision policy, toward which every exception counts. */

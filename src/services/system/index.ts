@@ -5,6 +5,7 @@
 import type { CheckDeployOptions, SystemDeployReport } from './check-deploy.js';
 import type { SystemDefinition } from './define.js';
 import type { RunningSystem, SystemOptions } from './options.js';
+import type { ConnectedSystem, ConnectSystemOptions } from './remote/connected-system.js';
 
 export type { RejectionReason } from '../../runtime/support/errors.js';
 export type { RetryOptions } from '../../runtime/support/retry-policy.js';
@@ -45,6 +46,7 @@ export type {
   SystemBackup,
   SystemOptions,
 } from './options.js';
+export type { ConnectedSystem, ConnectSystemOptions } from './remote/connected-system.js';
 export type { SystemRequest, SystemRequests } from './requests.js';
 
 /**
@@ -62,6 +64,22 @@ export async function startSystem<S extends SystemDefinition = SystemDefinition>
   const copy = { ...options };
   const { start } = await import('./start.js');
   return (await start(copy)) as RunningSystem<S>;
+}
+
+/**
+ * Connects to a system that runs in another process, on one server or on a cluster. Rejects with
+ * `UNREACHABLE` or `REFUSED`. Once it has resolved, it reconnects by itself until it is closed.
+ *
+ * @example
+ * const system = await connectSystem({ dataDir: './commit-data' });
+ * await system.close();
+ */
+export async function connectSystem<S extends SystemDefinition = SystemDefinition>(
+  options: ConnectSystemOptions,
+): Promise<ConnectedSystem<S>> {
+  const copy = { ...options };
+  const { connect } = await import('./remote/connect.js');
+  return (await connect(copy)) as ConnectedSystem<S>;
 }
 
 /**

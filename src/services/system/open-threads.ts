@@ -31,7 +31,8 @@ const THREAD = new URL('./thread.js', import.meta.url);
 /** The router keeps this many names for the application, its endpoints and other servers. */
 const SPARE_NAMES = 64;
 
-export interface ThreadParts extends Pick<HostedSystem, 'placements' | 'backups'> {
+export interface ThreadParts
+  extends Pick<HostedSystem, 'placements' | 'backups' | 'remoteCallers'> {
   readonly definition: SystemDefinition;
   readonly options: SystemOptions;
   /** Its `eventObserver` gets each event first. */
@@ -45,7 +46,7 @@ export interface OpenSystem extends HostedSystem {
 
 /** The system has no actors yet. */
 export async function openThreads(parts: ThreadParts): Promise<OpenSystem> {
-  const { definition, placements, backups, options, systemOptions } = parts;
+  const { definition, placements, backups, remoteCallers, options, systemOptions } = parts;
   let monitor: HealthMonitor | undefined;
   let application: Application | undefined;
   const eventObserver = (event: SystemEvent): void => {
@@ -86,6 +87,7 @@ export async function openThreads(parts: ThreadParts): Promise<OpenSystem> {
     counters,
     isPeer,
     ...(backups && { backups }),
+    ...(remoteCallers && { remoteCallers }),
   };
   application = applicationOf(hosted);
   for (const family of names.families) system.network.alias(family, partitionsOf(family));

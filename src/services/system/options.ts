@@ -21,6 +21,7 @@ import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.
 import type { StatePath } from '../durable/definition.js';
 import type { SystemHealth } from './application/health.js';
 import type { ActorInspection, ActorTimer } from './application/inspection.js';
+import type { Operator } from './cluster/access/operator.js';
 import type { SystemDefinition } from './define.js';
 import type { MemberStatus } from './host.js';
 import type { CreateOption } from './messaging/creation.js';
@@ -30,7 +31,8 @@ type StorageOption = 'dataDir' | 'fsync';
 type ServerOption = 'server' | 'peers' | 'listen' | 'certs' | 'cluster' | 'onServer';
 
 /**
- * The options that run a system on several servers. They are those of `startStore`.
+ * The options that run a system on several servers. They are those of `startStore`. Without `join`,
+ * `peerPort` is the port for remote callers.
  *
  * @example
  * const options: ClusterOptions = { join: ['a', 'b', 'c'] };
@@ -85,6 +87,10 @@ export interface SystemOptions
   readonly redirectsOutput?: boolean;
   /** @internal The caller deletes the `dataDir` at the end, so `persist` may be left out. */
   readonly isDataTemporary?: boolean;
+  /** @internal Like `onEvent`, without the warnings of a cluster's store. */
+  readonly onActorEvent?: ActorSystemOptions['onEvent'];
+  /** @internal Called at the end of the start. */
+  readonly onOperator?: (operator: Operator) => void;
 }
 
 export interface CallOptions extends Abortable {

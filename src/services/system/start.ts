@@ -2,6 +2,7 @@
 import '../../runtime/host/refuse-bundling.js';
 import { existsSync, realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
+import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { splitAddress } from '../../runtime/router/server-address.js';
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { usage } from '../../runtime/support/errors.js';
@@ -15,10 +16,18 @@ import { memberAddress } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
 import { type OpenSystem, openThreads, spawnAll, warnOfSkippedState } from './open-threads.js';
 import type { ClusterOptions, RunningSystem, SystemOptions } from './options.js';
+import { checkPeerPort, SingleServerCallers } from './remote/single-server.js';
 import { adoptBackup } from './storage/backup-files.js';
 import { claimForSingleServer } from './storage/single-server.js';
 
-type InternalOption = 'onSummary' | 'beforeStart' | 'redirectsOutput' | 'isDataTemporary';
+const INTERNAL_OPTIONS = {
+  onSummary: 0,
+  beforeStart: 0,
+  redirectsOutput: 0,
+  isDataTemporary: 0,
+  onActorEvent: 0,
+  onOperator: 0,
+};
 
 /** The cluster checks their values. */
 const CLUSTER_OPTIONS: NamesOf<ClusterOptions> = {
@@ -33,7 +42,7 @@ const CLUSTER_OPTIONS: NamesOf<ClusterOptions> = {
   diskSpace: 0,
 };
 
-const OPTIONS: NamesOf<Omit<SystemOptions, InternalOption>> = {
+const OPTIONS: NamesOf<Omit<SystemOptions, keyof typeof INTERNAL_OPTIONS>> = {
   ...CLUSTER_OPTIONS,
   module: 0,
   dataDir: 0,
@@ -57,8 +66,8 @@ const OPTIONS: NamesOf<Omit<SystemOptions, InternalOption>> = {
 };
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
-  const { onSummary, beforeStart, redirectsOutput, isDataTemporary, ...documented } = options;
-  checkOptions('startSystem', documented, OPTIONS);
+  const documented = Object.entries(options).filter(([name]) => !(name in INTERNAL_OPTIONS));
+  checkOptions('startSystem', Object.fromEntries(documented), OPTIONS);
   return abortableStart('startSystem', signalOf(options), () => open(options));
 }
 
@@ -70,10 +79,11 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   }
   const [unused] =
     Object.entries(options).find(([name, value]) => {
-      return name in CLUSTER_OPTIONS && value !== undefined;
+      return name in CLUSTER_OPTIONS && name !== 'peerPort' && value !== undefined;
     }) ?? [];
   if (unused !== undefined)
     throw usage(`the option '${unused}' needs join: add it, or leave '${unused}' out`);
+  checkPeerPort(options.peerPort);
   return openSingleServer(url, options);
 }
 
@@ -89,21 +99,31 @@ async function openSingleServer(url: string, options: SystemOptions): Promise<Ru
     return captureBackup({ system: opened.system, dataDir, readers })(...given);
   });
   let skipped: readonly string[] = [];
+  let callers: SingleServerCallers | undefined;
+  const remoteCallers = { pause: () => callers?.pause(), close: async () => callers?.close() };
   const systemOptions = {
     ...Object.fromEntries(Object.entries(options).filter(([name]) => name in SYSTEM_OPTIONS)),
+    ...(options.onActorEvent && { onEvent: options.onActorEvent }),
+    eventObserver: (event: SystemEvent) => callers?.onEvent(event),
     storesRequests: true,
     checkDataDir: (path: string) => {
       claimForSingleServer(path);
       skipped = checkStoredState(path, [...readers.keys()], options);
     },
   };
-  const opened = await openThreads({ definition, placements, backups, options, systemOptions });
+  const parts = { definition, placements, backups, remoteCallers, options, systemOptions };
+  const opened = await openThreads(parts);
   try {
+    callers = new SingleServerCallers(opened, definition, dataDir);
     await options.beforeStart?.(opened.system);
     warnOfSkippedState(opened.system, skipped);
     await spawnAll(opened, url, options);
-    return runningSystem(opened, backups);
+    const running = runningSystem(opened, backups);
+    const operator = await callers.listen(running, options);
+    options.onOperator?.(operator);
+    return running;
   } catch (error) {
+    await callers?.close();
     await opened.system.close();
     throw error;
   }

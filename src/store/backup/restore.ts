@@ -155,7 +155,7 @@ async function* contentsOf(path: string): AsyncGenerator<Uint8Array> {
 }
 
 /** Throws `USAGE` unless the directory is missing, empty or left by an interrupted restore. */
-function assertUnused(dataDir: string): void {
+export function assertUnused(dataDir: string): void {
   let names: readonly string[];
   try {
     names = readdirSync(dataDir);

@@ -35,6 +35,7 @@ export interface ConnectionOwner extends Pick<RemotePorts, 'hashSecret'> {
   greet(address: Address, hello: Extract<ToServer, { type: 'hello' }>): ToClient;
   /** Calls `done` once, or throws `MalformedMessage`. */
   relay(call: RelayedCall, address: Address, done: (reply?: Uint8Array) => void): void;
+  frame?(payload: Uint8Array): void;
   /** The client has begun to use its spare connection. */
   activated(address: Address): void;
   /** `departed` is the client's address if the client, and not this server, has closed. */
@@ -127,6 +128,7 @@ export class ClientConnection implements ConnectionHandler {
     if (this.#hasEnded) return;
     if (this.address === undefined) this.#handshake(message);
     else if (message.type === 'call') this.#call(message, this.address);
+    else if (message.type === 'frame') this.#owner.frame?.(message.payload);
     else if (message.type === 'ping') {
       if (this.isSpare && !message.isSpare) this.#owner.activated(this.address);
       this.isSpare = message.isSpare;

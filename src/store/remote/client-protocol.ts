@@ -68,6 +68,8 @@ export const TO_SERVER = union('a client message', {
       payload: view,
     }),
   ],
+  /** A frame of a remote caller's session with a system. The servers of a store ignore it. */
+  frame: [3, struct({ payload: view })],
 });
 
 const WELCOME = struct({
@@ -122,6 +124,7 @@ export const TO_CLIENT = union('a server message', {
   /** An empty payload means that the replica did not reply. */
   reply: [3, struct({ id: count, payload: view })],
   notification: [4, struct({ ticket: text })],
+  frame: [5, struct({ payload: view })],
 });
 
 /** The start of a server's first message, which a client can decode at any cluster version. */

@@ -12,6 +12,7 @@ import type { Notice } from '../../runtime/host/notices.js';
 import { serverAddress, splitAddress } from '../../runtime/router/server-address.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { fallbackReply } from '../clients/configuration-fallback.js';
+import type { Authenticate } from './attach-port.js';
 import { BrokenLinkWatch } from './broken-link-watch.js';
 import { CallCombiner } from './call-combiner.js';
 import { ClientConnection } from './client-connection.js';
@@ -36,9 +37,6 @@ const CALL_TIMEOUT_MS_MAX = 120_000;
  * accepted. No client has this address.
  */
 const ACCEPTED = 'accepted';
-
-/** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
-type Authenticate = (token: string) => string | undefined;
 
 type UrgentStatus = Pick<
   ServerStatus,

@@ -3,7 +3,6 @@
  * and sends that client's messages through a server; see `ServerConnector`. It starts no thread.
  */
 import type { Envelope } from '../../../actors/ports.js';
-import { onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { type CallingEndpoint, RsmEndpoint } from '../clients/rsm-endpoint.js';
 import type { ReplicaHealth } from '../replicas/replica-health.js';
@@ -15,7 +14,6 @@ import type { RelayedCall, ServerStatus } from './client-protocol.js';
 import type { RemotePorts } from './remote-ports.js';
 import { type ConnectorOptions, ServerConnector } from './server-connector.js';
 
-export const CONNECT_TIMEOUT_MS = 10_000;
 const NO_REPLY = new ConclaveError('TIMEOUT', 'the replica did not reply');
 
 export interface RemoteOptions extends ConnectorOptions {
@@ -69,9 +67,7 @@ export class RemoteStore implements StoreAccess {
    * with `UNREACHABLE`.
    */
   connect(signal: AbortSignal | undefined): Promise<ConclaveError | undefined> {
-    const round = new Promise<ConclaveError | undefined>((resolve) => this.tryServers(resolve));
-    if (signal?.aborted) this.#connector.abortRound();
-    return round.finally(onAbort(signal, () => this.#connector.abortRound()));
+    return this.#connector.connectUntil(signal);
   }
 
   /** The callback form of `connect`. */

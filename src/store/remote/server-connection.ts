@@ -40,11 +40,12 @@ const PING_INTERVAL_MS = 2_000;
 const CLOSED = 'it closed the connection; it may be starting or stopping';
 const OTHER_PROTOCOL =
   'it did not answer as a peer port: use the --peer-port (6370 by default) of a server with ' +
-  '--store or --durable, and pass certs if it has certificates';
+  '--store, --durable or --system, and pass certs if it has certificates';
 
 export interface ServerListener {
   status(status: ServerStatus): void;
   notified(ticket: string): void;
+  frame?(payload: Uint8Array): void;
   /** See `ProbedConnection.expectsNotifications`. */
   expectsNotifications(): boolean;
   /** `ServerConnection.isSilent` has changed. */
@@ -165,6 +166,10 @@ export class ServerConnection {
     this.#fillWindow();
   }
 
+  sendFrame(payload: Uint8Array): void {
+    this.#send({ type: 'frame', payload });
+  }
+
   /** The server refuses calls beyond its limits, and the client would take that for a failover. */
   #fillWindow(): void {
     for (const pending of this.#queued) {
@@ -228,6 +233,7 @@ export class ServerConnection {
     if (it.type === 'reply' && it.id === PROBE.id) this.#detector.probeAnswered();
     else if (it.type === 'reply') this.#settle(it.id, it.payload.length ? it.payload : undefined);
     else if (it.type === 'notification') this.listener?.notified(it.ticket);
+    else if (it.type === 'frame') this.listener?.frame?.(it.payload);
     else if (it.type === 'status') this.listener?.status(it.status);
     else if (it.type === 'refused') this.close(it.reason, it.isFinal);
     else if (this.listener === undefined) {

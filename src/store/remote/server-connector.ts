@@ -12,6 +12,7 @@
 import type { ClientRole } from '../../../actors/client-address.js';
 import { parsePlace, placeText } from '../../runtime/gateway/place.js';
 import type { Place, Transport } from '../../runtime/gateway/transport.js';
+import { onAbort } from '../../runtime/support/aborted.js';
 import { otherContent } from '../../runtime/support/content-kinds.js';
 import { ConclaveError, hasCode, messageOf } from '../../runtime/support/errors.js';
 import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
@@ -141,6 +142,13 @@ export class ServerConnector {
     this.#dialNext(round);
   }
 
+  /** Like `connect`, with a promise. The signal makes the round fail. */
+  connectUntil(signal: AbortSignal | undefined): Promise<ConclaveError | undefined> {
+    const round = new Promise<ConclaveError | undefined>((resolve) => this.connect(resolve));
+    if (signal?.aborted) this.abortRound();
+    return round.finally(onAbort(signal, () => this.abortRound()));
+  }
+
   #failedLast(candidates: readonly Candidate[]): readonly Candidate[] {
     const rank = (it: Candidate): number => this.#failedPlaces.indexOf(placeText(it));
     return candidates.toSorted((a, b) => rank(a) - rank(b));
@@ -222,7 +230,8 @@ export class ServerConnector {
   #dialNext(round: DialRound): void {
     const candidate = round.untried.shift();
     if (candidate !== undefined) this.#dial(round, candidate);
-    else if (round.handshakes.size === 0) this.#endRound(round, failureOf(round));
+    else if (round.handshakes.size === 0)
+      this.#endRound(round, failureOf(round, this.#options.content));
   }
 
   #dial(round: DialRound, candidate: Candidate): void {
@@ -368,6 +377,7 @@ export class ServerConnector {
         } else this.#forgetFailure(place);
       },
       notified: (ticket) => this.#owner.notified(ticket),
+      frame: (payload) => this.#owner.frame?.(payload),
       expectsNotifications: () => server !== this.pool.spare && this.#owner.expectsNotifications(),
       ended: (cause) => {
         const { member, members } = server.status;
@@ -453,11 +463,12 @@ export class ServerConnector {
   }
 }
 
-function failureOf({ failures, foreign }: DialRound): ConclaveError {
+function failureOf({ failures, foreign }: DialRound, content: string): ConclaveError {
   const haveAllRefused = failures.every(({ error }) => hasCode(error, 'REFUSED'));
   const isRefused = foreign.length > 0 || (failures.length > 0 && haveAllRefused);
   const reasons = failures.map(({ place, error }) => `${place}: ${messageOf(error)}`);
-  const message = `cannot connect to the store (${reasons.join('; ')})`;
+  const subject = content === 'system' ? content : 'store';
+  const message = `cannot connect to the ${subject} (${reasons.join('; ')})`;
   return new ConclaveError(isRefused ? 'REFUSED' : 'UNREACHABLE', message);
 }
 

@@ -18,8 +18,9 @@ import { SingleGroupLayout } from '../topology/group-layout.js';
 import { ShardedLayout } from '../topology/sharded-layout.js';
 import { directoryIdOf, openAttachPort, readAttachPort } from './attach-port.js';
 import { ClientRelay } from './client-relay.js';
+import { CONNECT_TIMEOUT_MS } from './first-connection.js';
 import { backOff, NODE_PORTS } from './node-ports.js';
-import { CONNECT_TIMEOUT_MS, type RemoteOptions, RemoteStore } from './remote-store.js';
+import { type RemoteOptions, RemoteStore } from './remote-store.js';
 import type { OperationCheck } from './request-check.js';
 
 /** A content that remote clients can use. */

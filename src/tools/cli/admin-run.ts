@@ -3,20 +3,19 @@
 import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { isLoopback, plainHost } from '../../runtime/support/addresses.js';
 import { plural } from '../../runtime/support/counts.js';
+import { usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
-import {
-  askServer,
-  type ServerAddress,
-  withServer,
-} from '../../services/redis/admin/admin-client.js';
 import {
   type ADMIN_VERBS,
   parseAdminRequest,
   WITH_WARNINGS,
 } from '../../services/redis/admin/admin-request.js';
+import type { SystemStatus } from '../../services/system/cluster/access/system-admin.js';
 import type { MeasuredServer } from '../../store/topology/server-report.js';
 import type { ShardSurvey } from '../../store/topology/shard-survey.js';
 import { rangesOf, showMoves, showTopShards } from './admin-shards.js';
+import { showSystem } from './admin-system.js';
+import { type AdminTarget, withTarget } from './admin-target.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import { passwordIn } from './input-text.js';
@@ -28,6 +27,7 @@ type ChangeVerb = Exclude<
   'status' | 'servers' | 'query' | 'backup'
 >;
 
+const PORT_OPTIONS = ['host', 'port', 'passwordFile', 'tls', 'cacert', 'cert', 'key', 'sni'];
 const READ_ONLY: readonly string[] = ['status', 'servers', 'query'];
 /** A drain that finishes within this time prints no progress. */
 const QUIET_DRAIN_MS = 3_000;
@@ -35,16 +35,16 @@ const DRAIN_POLL_MS = 1_000;
 const CONTINUES = 'a change that has begun continues: repeat the command to wait for it again';
 
 export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
-  const { operands, values, output, signal } = invocation;
+  const { operands, output, signal } = invocation;
   // Report invalid arguments before connecting.
   const request = parseAdminRequest(operands);
   const { verb } = request;
-  const address = addressOf(values, output);
+  const address = targetOf(invocation);
   if (request.verb === 'backup') {
     return (await import('./backup-run.js')).runBackup(address, request.file, invocation);
   }
   if (!READ_ONLY.includes(verb)) return runChange(address, invocation);
-  const document = JSON.parse(await askServer(address, operands, signal));
+  const document = JSON.parse(await withTarget(address, signal, (ask) => ask(operands)));
   if (output.settings.json) output.report(document);
   else if (verb === 'status') showStatus(output, document);
   else if (verb === 'servers') showMembers(output, document);
@@ -53,7 +53,7 @@ export async function runAdmin(invocation: AdminInvocation): Promise<ExitCode> {
 }
 
 async function runChange(
-  address: ServerAddress,
+  address: AdminTarget,
   { operands, output, signal }: AdminInvocation,
 ): Promise<ExitCode> {
   const finished = new AbortController();
@@ -61,7 +61,7 @@ async function runChange(
   if (['drain', 'replace'].includes(verb.toLowerCase())) {
     void reportDrain(address, server, output, finished.signal);
   }
-  const text = await withServer(address, signal, (ask) => ask([WITH_WARNINGS, ...operands]))
+  const text = await withTarget(address, signal, (ask) => ask([WITH_WARNINGS, ...operands]))
     .catch((error: unknown) => {
       if (signal.aborted) output.note(CONTINUES);
       throw error;
@@ -78,7 +78,7 @@ async function runChange(
 
 /** Prints the progress of a drain whenever it changes, until `signal` is aborted. */
 async function reportDrain(
-  address: ServerAddress,
+  address: AdminTarget,
   server: string,
   output: Output,
   signal: AbortSignal,
@@ -87,7 +87,7 @@ async function reportDrain(
   await sleep(QUIET_DRAIN_MS, { signal });
   for (; !signal.aborted; await sleep(DRAIN_POLL_MS, { signal })) {
     // The command's own connection reports a failure of the server.
-    const reply = await askServer(address, ['servers'], signal).catch(() => '[]');
+    const reply = await withTarget(address, signal, (ask) => ask(['servers'])).catch(() => '[]');
     const servers: readonly MeasuredServer[] = JSON.parse(reply);
     const progress = servers.find((it) => it.server === server)?.drainWaitsFor;
     if (!progress || progress === printed || signal.aborted) continue;
@@ -127,8 +127,12 @@ function describeChange([verb = '', ...words]: readonly string[]): string {
 }
 
 /** Reads the connection options, and warns if they would send the password in clear text. */
-function addressOf(values: AdminInvocation['values'], output: Output): ServerAddress {
-  const { host, port, cacert, cert, key, sni } = values;
+function targetOf({ values, given, output }: AdminInvocation): AdminTarget {
+  const { data, host, port, cacert, cert, key, sni } = values;
+  if (data !== undefined) {
+    if (!PORT_OPTIONS.some((it) => given.has(it))) return { dataDir: data };
+    throw usage('--data needs no address, password or certificate: leave those options out');
+  }
   const password = passwordIn(values.passwordFile);
   const usesTls = values.tls || [cacert, cert, key, sni].some((it) => it !== undefined);
   if (password !== undefined && !usesTls && !isLoopback(plainHost(host))) {
@@ -140,6 +144,8 @@ function addressOf(values: AdminInvocation['values'], output: Output): ServerAdd
 }
 
 interface Status extends ShardSurvey {
+  /** A system on a single server has only this field. */
+  readonly system?: SystemStatus;
   readonly clusterId?: string;
   readonly conflict?: string;
   readonly servers?: readonly MeasuredServer[];
@@ -178,7 +184,12 @@ function currentGroups({ groups, leavingGroups = [], shardDetails = [] }: Status
 }
 
 function showStatus(output: Output, status: Status): void {
-  const { configuration, disk, servers, lostShards, moves, shardDetails } = status;
+  const { system, configuration, disk, servers, lostShards, moves, shardDetails } = status;
+  if (system !== undefined) {
+    showSystem(output, system);
+    if (system.cluster === undefined) return;
+    output.print('');
+  }
   const groups = currentGroups(status);
   const rows = groups.flatMap(({ group, shards, replicas }) =>
     replicas.map((it, at) => [
@@ -227,7 +238,7 @@ function showStatus(output: Output, status: Status): void {
   else if (shardDetails !== undefined) {
     output.print('shard moves unknown: the controller is not responding');
   }
-  showTopShards(output, shardDetails ?? []);
+  if (system === undefined) showTopShards(output, shardDetails ?? []);
   if (servers === undefined) return;
   output.print('');
   showServers(output, servers);

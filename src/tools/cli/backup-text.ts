@@ -10,6 +10,11 @@ export function describeBackup(info: BackupInfo): string {
   return `a backup of '${content}' with ${count}, taken${source} at ${createdAt} (${size})`;
 }
 
+export function describeSystemBackup(info: { createdAt: string; sizeBytes: number }): string {
+  const size = `${info.sizeBytes.toLocaleString('en-US')} bytes`;
+  return `a backup of a system, taken at ${info.createdAt} (${size})`;
+}
+
 export function nextSteps(dataDir: string): string {
   return (
     `Next, start the server that uses ${dataDir}. For a cluster, start the other servers with ` +

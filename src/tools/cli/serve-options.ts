@@ -25,6 +25,9 @@ const http: OptionSpec<boolean> = {
 export const serveOptions = {
   store: toggle('--store', "serve keys to connectStore and 'conclave kv', instead of Redis"),
   durable: toggle('--durable', 'serve durable statecharts to connectDurable, instead of Redis'),
+  system: text('--system <file>', {
+    text: "run the actors of this module, which exports a 'defineSystem', instead of Redis",
+  }),
   groups: integer('--groups <n>', {
     text: 'number of replica groups',
     min: 1,
@@ -90,7 +93,7 @@ export const serveOptions = {
   ),
   httpPort: port('--http-port <port>', {
     text: 'the port of the visualizer; on 127.0.0.1 only; 0 picks a free port',
-    shown: '8080; off with --store or --durable',
+    shown: '8080; off with --store, --durable or --system',
   }),
   httpSocket: text('--http-socket <file>', {
     text: 'serve the visualizer on a Unix socket that only this user can open',
@@ -129,7 +132,7 @@ export const serveOptions = {
     shown: 'off',
   }),
   threads: integer('--threads <n>', {
-    text: 'the number of threads for replicas; replicas of one group never share a thread',
+    text: 'the number of threads for replicas, or with --system, for the families',
     min: 1,
     max: 256,
     shown: 'half of the cores, at most 8',
@@ -142,7 +145,7 @@ export const serveOptions = {
     text: "this server's folder from 'conclave cert'; required for non-loopback peers",
   }),
   peerPort: port('--peer-port <port>', {
-    text: 'the port for other servers, and for the clients of --store and --durable',
+    text: 'the port for other servers, and for the clients of --store, --durable and --system',
     shown: '6370',
   }),
   name: text('--name <name>', {

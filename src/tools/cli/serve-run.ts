@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { slashed } from '../../runtime/platform/system.js';
-import { aborted, untilAborted } from '../../runtime/support/aborted.js';
+import { untilAborted } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { DEFAULT_HOST, type RedisServerOptions } from '../../services/redis/server/serve-redis.js';
 import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../../store/replicas/options.js';
@@ -43,29 +43,26 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
     if (values.healthPort !== undefined) {
       await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
     }
-    server = await startKind(kind, { ...options, signal, telemetry });
+    server = await startKind(kind, { ...options, signal, telemetry }, values.system);
     tuneCompilers();
-    const { store } = server;
-    feedPages(store, server.frontEnd, { password: options.password, allowFaults });
+    const { shown } = server;
+    if (shown) feedPages(shown.store, shown.frontEnd, { password: options.password, allowFaults });
     const page = await opening;
-    page?.show(server.exhibit());
+    if (shown) page?.show(shown.exhibit());
     const addresses = {
       ...server.addresses,
       ...(page !== undefined && { http: page.address }),
       ...(telemetry.address !== undefined && { health: telemetry.address }),
     };
     output.write(readyLine(addresses, output.settings.json));
-    const failures = [store.replicas.lost, aborted(server.failure)];
-    await Promise.race([untilAborted(signal), store.stopped, ...failures]);
+    await Promise.race([untilAborted(signal), server.stopped]);
     return 0;
   } catch (error) {
     if (signal.aborted) return 0;
     throw error;
   } finally {
     await opening.then((page) => page?.close()).catch(() => {});
-    await Promise.resolve(server?.store.close())
-      .finally(() => server?.cleanUp?.())
-      .finally(() => telemetry.close());
+    await Promise.resolve(server?.close()).finally(() => telemetry.close());
   }
 }
 
@@ -150,6 +147,7 @@ const EXCLUDED: Readonly<Record<string, readonly (keyof Values)[]>> = {
 };
 
 const PATHS: ReadonlySet<string> = new Set<keyof Values>([
+  'system',
   'data',
   'passwordFile',
   'httpSocket',

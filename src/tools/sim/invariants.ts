@@ -186,6 +186,16 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   ],
   'system.time': ['cluster time', "Timers follow the majority's time, not a wrong clock."],
   'system.handover': ['planned handover', 'A planned handover starts no promise, and aborts none.'],
+  'system.order': [
+    'calls in order',
+    "An actor handles a caller's calls in the order of the calls.",
+  ],
+  'system.identity': [
+    'caller identity',
+    "A remote caller's id is new, and lasts until it expires.",
+  ],
+  'system.queue': ['bounded queue', "A remote caller's queue stops growing at its limit."],
+  'system.rights': ['rights of callers', "A remote caller cannot run an operator's command."],
 
   // Liveness of Raft.
   L1: ['leader elected', 'All live nodes follow one leader.'],

@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { type Test, test } from 'tap';
-import { type ConnectOptions, connectToServers } from '../../../src/store/remote/connect.js';
+import { connectToServers } from '../../../src/store/remote/connect.js';
+import type { ConnectOptions } from '../../../src/store/remote/first-connection.js';
 import { refusal, welcome } from './scripted-servers.js';
 
 const connect = (options: ConnectOptions) => connectToServers('kv', 'caller', options);

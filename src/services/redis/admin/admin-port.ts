@@ -32,32 +32,40 @@ const CONNECTIONS_MAX = 64;
 /** `status` must also answer while the controller has no leader. */
 const CONTROLLER_TIMEOUT_MS = 1_000;
 const ONLY_ADMIN =
-  "ERR this port serves only 'conclave admin', without a password; a server with --store or " +
-  '--durable accepts no Redis commands';
+  "ERR this port serves only 'conclave admin', without a password; a server with --store, " +
+  '--durable or --system accepts no Redis commands';
 
 type Execute = (words: readonly string[]) => Promise<string>;
 
-/** Listens until the store stops, and resolves with the address. Rejects with `LISTEN`. */
+/** The admin commands of a server without a Redis port. */
+export function storeAdmin(store: Store<ShardedTopology>): Execute {
+  const admin = new ServerAdmin(store);
+  return (words) => (words[0] === 'status' ? statusOf(store) : admin.execute(words));
+}
+
+/** Rejects with `LISTEN`. */
 export async function openAdminPort(
-  store: Store<ShardedTopology>,
+  execute: Execute,
   dataDir: string,
   port: number,
-): Promise<string> {
-  const admin = new ServerAdmin(store);
-  const execute: Execute = (words) =>
-    words[0] === 'status' ? statusOf(store) : admin.execute(words);
+): Promise<{ readonly address: string; close(): void }> {
   const token = createAdminToken(dataDir);
-  store.onClose({ afterHandOver: async () => removeAdminToken(token) });
   const limit = new ConnectionLimit(CONNECTIONS_MAX);
   const accept = (socket: Socket): void => {
     limit.add(socket.unref().on('error', () => {}));
     serve(socket, token, limit, execute).catch(() => socket.destroy());
   };
   const [server] = await listenAt(ADMIN_HOST, port, () => createServer(accept)).catch((error) => {
+    removeAdminToken(token);
     throw listenError(ADMIN_HOST, listenFailure(port, error));
   });
-  store.onClose({ afterHandOver: async () => server?.close() });
-  return hostAndPort(ADMIN_HOST, portOf(server as Server));
+  return {
+    address: hostAndPort(ADMIN_HOST, portOf(server as Server)),
+    close: () => {
+      removeAdminToken(token);
+      server?.close();
+    },
+  };
 }
 
 async function serve(

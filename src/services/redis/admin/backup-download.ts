@@ -5,6 +5,9 @@
  *     CONCLAVE.ADMIN backup-start       the id of a download
  *     CONCLAVE.ADMIN backup-next ID     the next piece in base64, or at the end a JSON summary
  *     CONCLAVE.ADMIN backup-cancel ID   OK
+ *
+ * `backup-start` may have the destination's path. Only the server of a system uses it: that server
+ * writes a directory there, and replies with a JSON summary.
  */
 import { randomUUID } from 'node:crypto';
 import { CAPTURES_MAX, IDLE_MICROS_MAX } from '../../../../actors/rsm/backup-source.js';

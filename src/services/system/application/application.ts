@@ -26,6 +26,8 @@ export interface HostedSystem {
   readonly monitor: HealthMonitor;
   /** Only on threads; see `Backups`. */
   readonly backups?: { close(): Promise<void> };
+  /** Only on a single server; see `SingleServerCallers`. */
+  readonly remoteCallers?: { pause(): void; close(): Promise<void> };
   /** Whether the system has the address of this other server. */
   readonly isPeer?: (server: string) => boolean;
   /** See `SYSTEM_COUNTERS`. */
@@ -138,12 +140,14 @@ async function stop(
   Atomics.store(counters, SYSTEM_COUNTERS.finishesPromises, Number(finishPromises));
   Atomics.store(counters, SYSTEM_COUNTERS.closing, 1);
   const backupsEnded = opened.backups?.close();
+  opened.remoteCallers?.pause();
   const waitsAgain = (waits: number): boolean => {
     const hasWaited = Atomics.exchange(counters, SYSTEM_COUNTERS.waitsForPromise, 0) === 1;
     return hasWaited && waits < DEFAULT_DRAIN.timesMax;
   };
   if (drainMs === undefined) await system.drain(DEFAULT_DRAIN.ms, waitsAgain);
   else if (drainMs > 0) await system.drain(drainMs);
+  if (opened.remoteCallers !== undefined) await opened.remoteCallers.close();
   await system.close();
   opened.monitor.restartsCancelled(placements.keys());
   await backupsEnded;

@@ -41,13 +41,13 @@ interface CallLink {
 export class Caller {
   /** The number of calls that were sent again, by their driver. */
   readonly repeats = new Map<Address, number>();
+  /** See `CallNumbers.caller`. A remote caller changes it before it repeats its calls. */
+  id: number;
   readonly #endpoint: Endpoint;
-  readonly #id: number;
   readonly #links = new Map<Address, CallLink>();
 
-  /** See `CallNumbers.caller` for `id`. */
   constructor(endpoint: Endpoint, id: number) {
-    this.#id = id;
+    this.id = id;
     this.#endpoint = endpoint;
   }
 
@@ -56,7 +56,7 @@ export class Caller {
     const { driver, to, payload, key, timeoutMs } = call;
     const link = getOrAdd(this.#links, driver, newLink);
     const number = link.next++;
-    writeCallHeader(payload, { caller: this.#id, number, floor: link.floor }, key);
+    writeCallHeader(payload, { caller: this.id, number, floor: link.floor }, key);
     if (!link.isProbing && driver.includes('@')) this.#probeSoon(driver, link);
     const request = { to, kind: 'custom', payload, timeoutMs } as const;
     link.pending.set(number, { call, correlation: this.#endpoint.callRepeatably(request, waiter) });
@@ -77,7 +77,7 @@ export class Caller {
       if (!this.#endpoint.isPending(correlation)) continue;
       floor ??= number;
       const payload = call.payload.slice();
-      writeCallHeader(payload, { caller: this.#id, number, floor });
+      writeCallHeader(payload, { caller: this.id, number, floor });
       call.isRepeated = true;
       this.#endpoint.repeat({ to: call.to, kind: 'custom', payload, correlation });
       this.repeats.set(driver, (this.repeats.get(driver) ?? 0) + 1);

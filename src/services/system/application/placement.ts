@@ -13,6 +13,7 @@ import { FATAL_WORK_CELLS } from '../fatal-work.js';
 import { ACTOR_COUNTERS } from '../host.js';
 import { OWN_CELLS, SYSTEM_CELLS } from '../links/link-host.js';
 import { PARTITIONS, partitionName } from '../messaging/addresses.js';
+import { CALLER_CELLS } from '../messaging/caller-table.js';
 import type { SystemOptions } from '../options.js';
 import { liveRowsIn } from '../storage/stored-records.js';
 import { invokesOf } from '../supported.js';
@@ -40,6 +41,7 @@ export interface Placement {
     | 'feed'
     | 'counts'
     | 'links'
+    | 'callers'
     | 'workMarks'
     | 'mailboxes'
     | 'reportedInvokes'
@@ -65,6 +67,7 @@ export function place(
   const linkCells = sharedCounters(SYSTEM_CELLS.length);
   // A cell has 32 bits, and a larger share would not lower the backlog's limit anyway.
   linkCells[SYSTEM_CELLS.backlogShare] = Math.min(Math.ceil(maxMemory / 2), 2 ** 31 - 1);
+  const callers = sharedNumbers(CALLER_CELLS);
   const slots = new PromiseSlots(system.concurrency);
   const placements = new Map<Address, Placement>();
   const reported = new Map<AnyStateMachine, Int32Array>();
@@ -97,6 +100,7 @@ export function place(
           own: sharedNumbers(OWN_CELLS.length),
           outgoingTo: sharedCounters(spec.persist ? loads.length : 0),
         },
+        callers,
         workMarks: sharedNumbers(FATAL_WORK_CELLS),
         mailboxes: { loads, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>

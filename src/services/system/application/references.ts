@@ -10,7 +10,6 @@ import { abortable, signalOf } from '../../../runtime/support/aborted.js';
 import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
 import { eventDigestOf } from '../../../runtime/support/event-digest.js';
 import { checkCallOptions } from '../../../runtime/support/misspelt.js';
-import { keyWithoutPersist } from '../calls/calls.js';
 import { familyCounts, filterOf, firstMembers } from '../families/member-search.js';
 import {
   APPLICATION,
@@ -29,6 +28,7 @@ import {
   CALLERS_PER_SLOT,
   type CallKey,
   headerBytesOf,
+  keyWithoutPersist,
   TOKEN_LENGTH,
 } from '../messaging/call-header.js';
 import { CREATE_EVENT, creationOf } from '../messaging/creation.js';
@@ -186,11 +186,11 @@ export class References {
 
   family(name: string): FamilyRef {
     const partitions = partitionsOf(name).map((it) => this.#placements.get(it) as CalledDriver);
-    const { machine } = (partitions[0] as CalledDriver).reader;
+    const first = (partitions[0] as CalledDriver).reader;
     const list = async (options: MemberListOptions = {}) => {
       checkCallOptions('list', options, LIST_OPTIONS);
       const checked = this.#limitsOf('list', options);
-      const filter = filterOf(name, machine, options);
+      const filter = filterOf(name, first.machine, options);
       const lists = partitions.map(({ reader }) => reader.list(name, checked, filter));
       const members = firstMembers((await Promise.all(lists)).flat(), filter?.limit);
       if (filter === undefined) return members;
@@ -229,7 +229,7 @@ export class References {
       count: async (options) => {
         const checked = this.checked('count', options);
         const counts = partitions.map(({ reader }) => reader.count(name, checked));
-        return familyCounts(machine, await Promise.all(counts));
+        return familyCounts(first.machine, await Promise.all(counts));
       },
       remove: async (key, options) => {
         await this.#call('remove', memberAddress(name, key), { type: 'remove' }, options);

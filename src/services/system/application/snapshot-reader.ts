@@ -48,7 +48,8 @@ export const REAL_CLOCK: ReaderClock = {
 export abstract class SnapshotReader {
   /** Why no further answer will come, unless the application restarts the actor. */
   endReason: Error | undefined;
-  readonly machine: AnyStateMachine;
+  /** A remote caller replaces it after a deploy. */
+  machine: AnyStateMachine;
   readonly #clock: ReaderClock;
   /** All watchers of an actor get the same report, which is decoded once. */
   readonly #snapshots = new WeakMap<Answer, AnyMachineSnapshot | undefined | Error>();

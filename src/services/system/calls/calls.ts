@@ -19,8 +19,10 @@ import {
   type CallKey,
   type CallNumbers,
   callerKeyOf,
+  keyWithoutPersist,
   readCallHeader,
 } from '../messaging/call-header.js';
+import type { CallerTable } from '../messaging/caller-table.js';
 import type { Delivery } from '../messaging/delivery.js';
 import { encodeControl } from '../messaging/frames.js';
 import {
@@ -34,14 +36,13 @@ import type { Outbox } from '../outbox.js';
 import type { Row, RowKey } from '../storage/rows.js';
 import { CallLog } from './call-log.js';
 import { IdempotencyKeys, KEYS_BYTES_MAX, type UsedKey } from './idempotency-keys.js';
-import type { ReplyReceipts } from './unconfirmed-replies.js';
+import { isForRemoteCaller, type ReplyReceipts } from './unconfirmed-replies.js';
 
 const ANSWERS = {
   handled: encodeMessage('handled', { type: 'handled' }),
   finished: encodeMessage('finished', { type: 'finished' }),
   exists: encodeMessage('exists', { type: 'exists' }),
 };
-const RESEND = encodeControl({ kind: 'resend', position: 0, received: 0 });
 /** Stands for a reply that is too large to be stored. */
 const LOST_REPLY = Uint8Array.of(0);
 
@@ -63,6 +64,8 @@ export interface CallDriver {
   readonly isRestart: boolean;
   /** Set if the driver's rows are on Raft. Its callers may then be on any of its servers. */
   readonly receipts: ReplyReceipts | undefined;
+  /** Undefined if the host takes no remote callers. */
+  readonly callers: CallerTable | undefined;
   setTimer(name: string, micros: Micros): void;
   setRow(key: RowKey, value: Uint8Array | undefined): void;
   unixMs(): number;
@@ -102,12 +105,13 @@ export class Calls {
 
   /** `rows` are those of the driver's log. */
   constructor(driver: CallDriver, rows: readonly Row[]) {
-    const { spec, fatalWork } = driver;
+    const { spec, fatalWork, receipts, callers } = driver;
     this.#driver = driver;
-    this.#log = spec.persist && fatalWork ? new CallLog(rows, driver.receipts) : undefined;
+    this.#log = spec.persist && fatalWork ? new CallLog(rows, receipts, callers) : undefined;
     this.#keys = new IdempotencyKeys(driver, rows, spec.idempotencyKeyTtlMs);
     for (const reply of this.#log?.loadedReplies ?? []) {
-      if (driver.isRestart || driver.receipts || reply.to.includes('@')) driver.send(reply);
+      const isElsewhere = receipts || reply.to.includes('@') || isForRemoteCaller(reply);
+      if (driver.isRestart || isElsewhere) driver.send(reply);
     }
     this.#scheduleCleanup();
   }
@@ -120,6 +124,8 @@ export class Calls {
     const arrival = header && this.#log?.take(from, header);
     if (header && !wasInOrder && arrival !== 'early' && from.includes('@'))
       this.#repeatReplies(from);
+    // The call may cause no write, and its caller must be forgotten anyway.
+    if (header && header.caller < 0) this.#scheduleCleanup();
     const call = { envelope, delivery };
     const used = header?.key && this.#keys.find(header.key.token);
     if (arrival === 'early') this.#askToRepeat(from, header);
@@ -156,7 +162,8 @@ export class Calls {
   /** Sends a reply or a refusal once its step is stored. The step's write includes it. */
   reply(message: Outgoing): void {
     const { outbox, send, receipts } = this.#driver;
-    if (receipts) outbox.holdBack();
+    // A reply to another process may be lost with this one, so it always needs a row.
+    if (receipts || (this.#log && isForRemoteCaller(message))) outbox.holdBack();
     if (outbox.isEmpty) {
       send(message);
       return;
@@ -181,6 +188,7 @@ export class Calls {
   cleanUp(): void {
     this.#cleanupMs = Infinity;
     this.#keys.expireSome();
+    for (const id of this.#log?.forgetEndedCallers() ?? []) this.#askedAt.delete(id);
     if (this.#log?.prepareCleanup()) this.#driver.outbox.holdBack();
     this.#scheduleCleanup();
   }
@@ -275,7 +283,9 @@ export class Calls {
       if (this.#askedAt.get(caller) === early.floor) return;
       this.#askedAt.set(caller, early.floor);
     }
-    this.#driver.send({ to: from, kind: 'custom', payload: RESEND });
+    const position = Math.min(early?.caller ?? 0, 0);
+    const payload = encodeControl({ kind: 'resend', position, received: 0 });
+    this.#driver.send({ to: from, kind: 'custom', payload });
   }
 
   #answer(call: Call, rejection: Rejection | undefined): void {
@@ -298,10 +308,6 @@ export class Calls {
 
 function workOf({ envelope }: Call): Work {
   return [hashOf(envelope.from), envelope.correlation];
-}
-
-export function keyWithoutPersist(name: Address): ConclaveError {
-  return usage(`'${name}' cannot remember an idempotencyKey; give it 'persist: true'`);
 }
 
 /** The time tells apart two uses of a key, if the first one's reply comes after its expiry. */

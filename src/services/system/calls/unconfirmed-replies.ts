@@ -2,10 +2,12 @@
  * In a cluster, a reply may still be on its way to another server when the active one fails. Its
  * row therefore stays until that server has acknowledged the reply to the relay. The numbers of
  * calls cannot show that, because the driver that replies may not be the one that was called.
+ * The same holds for a reply to a remote caller, also on a single server.
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Outgoing } from '../../../../actors/ports.js';
 import { slotOfCorrelation } from '../messaging/call-header.js';
+import type { CallerTable } from '../messaging/caller-table.js';
 import { decodeMessage, type Refusal } from '../messaging/messages.js';
 
 /** A server may never return, so a driver keeps only this much of its latest replies. */
@@ -28,27 +30,30 @@ interface Hold<Row> {
 }
 
 export class UnconfirmedReplies<Row> {
-  readonly #receipts: ReplyReceipts;
+  readonly #servers: ReplyReceipts | undefined;
+  readonly #callers: CallerTable | undefined;
   /** By the caller's slot, oldest first. */
   readonly #queues = new Map<number, { readonly holds: Set<Hold<Row>>; bytes: number }>();
 
-  constructor(receipts: ReplyReceipts) {
-    this.#receipts = receipts;
+  constructor(servers: ReplyReceipts | undefined, callers: CallerTable | undefined) {
+    this.#servers = servers;
+    this.#callers = callers;
   }
 
   /**
-   * Call this once the row's replies have reached the relay. Returns how many servers need the row.
+   * Call this once the row's replies have reached the relay. Returns how many callers need the row.
    * `takeConfirmed` returns it once for each of them.
    */
   add(row: Row, replies: readonly Outgoing[]): number {
-    const relayedMs = this.#receipts.elapsedMs();
     const bytesBySlot = new Map<number, number>();
     for (const reply of replies) {
       const slot = slotOfCorrelation(correlationOf(reply));
       const bytes = reply.payload.length + REPLY_OVERHEAD_BYTES;
       // The slot 0 belongs to the single server from which the cluster has taken its data.
-      if (slot > 0) bytesBySlot.set(slot, bytes + (bytesBySlot.get(slot) ?? 0));
+      if (slot === 0 || this.#receiptsOf(slot) === undefined) continue;
+      bytesBySlot.set(slot, bytes + (bytesBySlot.get(slot) ?? 0));
     }
+    const relayedMs = (this.#servers ?? this.#callers)?.elapsedMs() ?? 0;
     for (const [slot, bytes] of bytesBySlot) {
       const queue = getOrAdd(this.#queues, slot, () => ({ holds: new Set<Hold<Row>>(), bytes: 0 }));
       queue.holds.add({ row, relayedMs, bytes });
@@ -59,7 +64,7 @@ export class UnconfirmedReplies<Row> {
 
   *takeConfirmed(): Generator<Row> {
     for (const [slot, queue] of this.#queues) {
-      const confirmedMs = this.#receipts.confirmedMs(slot);
+      const confirmedMs = (this.#receiptsOf(slot) as ReplyReceipts).confirmedMs(slot);
       for (const hold of queue.holds) {
         const isNeeded = queue.bytes <= CALLER_BYTES_MAX || queue.holds.size === 1;
         if (hold.relayedMs >= confirmedMs && isNeeded) break;
@@ -67,8 +72,17 @@ export class UnconfirmedReplies<Row> {
         queue.bytes -= hold.bytes;
         yield hold.row;
       }
+      if (queue.holds.size === 0) this.#queues.delete(slot);
     }
   }
+
+  #receiptsOf(slot: number): ReplyReceipts | undefined {
+    return slot < 0 ? this.#callers : this.#servers;
+  }
+}
+
+export function isForRemoteCaller(reply: Outgoing): boolean {
+  return correlationOf(reply) < 0;
 }
 
 /** A refusal has the correlation number in its payload. */

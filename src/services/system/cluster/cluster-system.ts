@@ -13,14 +13,16 @@ import { describeForLog } from '../../../store/telemetry/events.js';
 import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import { checkedClose, DEFAULT_DRAIN } from '../application/application.js';
 import { type BackupLimits, Backups } from '../application/backup.js';
-import type { ActorHealth, SystemHealth } from '../application/health.js';
-import { reportedError } from '../application/inspection.js';
+import type { SystemHealth } from '../application/health.js';
 import type { References } from '../application/references.js';
 import { REAL_CLOCK } from '../application/snapshot-reader.js';
 import type { CloseOptions, RunningSystem } from '../options.js';
+import { CallerPort, type PortStatus } from './access/caller-port.js';
+import { lazyAdmin } from './access/operator.js';
 import type { Command } from './calls/messages.js';
 import { RemoteApplication } from './calls/remote-application.js';
 import { remoteReferences } from './calls/remote-references.js';
+import { reportedHealth } from './calls/reported-health.js';
 import { ClusterServer } from './server.js';
 import { StartRule } from './start-rule.js';
 import { StorePorts } from './store-ports.js';
@@ -33,16 +35,6 @@ const POLL_MS = 10;
 const QUIET_MS = 10_000;
 /** A closing server waits this long for another one's handover, which needs the majority. */
 const PEER_HANDOVER_MS = 15_000;
-const NO_COUNTS = {
-  waiting: 0,
-  outgoing: 0,
-  deadLetters: 0,
-  dropped: 0,
-  ignored: 0,
-  retryingPromises: 0,
-  waitingPromises: 0,
-  exceptions: 0,
-};
 
 const WAITING = {
   forServer:
@@ -62,7 +54,12 @@ export class ClusterSystem {
   readonly #parts: ModuleParts;
   readonly #cluster = { clusterVersion: () => this.#store.replicas.system.clusterVersion };
   readonly #name: string;
+  readonly #dataDir: string;
   readonly #backups: Backups;
+  readonly #callerPort: CallerPort;
+  readonly #administer;
+  /** Undefined until the start has ended. */
+  #running: RunningSystem | undefined;
   #ports: StorePorts | undefined;
   #application!: RemoteApplication;
   #references!: References;
@@ -78,6 +75,14 @@ export class ClusterSystem {
     this.#store = store;
     this.#parts = { ...parts, options: { ...parts.options, maxMemory: store.replicas.maxMemory } };
     this.#name = store.replicas.layout.server as string;
+    this.#dataDir = dataDir;
+    this.#administer = lazyAdmin(() => this.#running as RunningSystem, store);
+    this.#callerPort = new CallerPort({
+      status: () => this.#portStatus(),
+      receive: (connection, frame) => this.#server?.fromCaller(connection, frame),
+      administer: this.#administer,
+    });
+    store.replicas.system.servers.acceptClient = (it) => this.#callerPort.accept(it);
     this.#backups = new Backups(dataDir, (path, limits) => {
       const read = async () => {
         const rows = await this.#readRows(limits);
@@ -111,12 +116,22 @@ export class ClusterSystem {
     store.replicas.health.collectors.push({
       collect: (add) => add('system_active', server.role === 'active', { version }),
     });
-    return this.#runningSystem();
+    this.#running = this.#runningSystem();
+    await this.#callerPort.openDirectory(this.#dataDir, (it) => store.replicas.warn('system', it));
+    if (options.onOperator !== undefined) {
+      const stopped = Promise.race([store.stopped, store.replicas.lost]);
+      const address = store.topology.member?.place ?? '';
+      options.onOperator({ administer: this.#administer, stopped, address });
+    }
+    return this.#running;
   }
 
   /** Hands the actors over, and ends the application's calls. Idempotent. */
   leave(): Promise<void> {
-    this.#leaving ??= this.#leave(this.#server).finally(() => this.#ports?.close());
+    this.#leaving ??= this.#leave(this.#server).finally(() => {
+      this.#callerPort.close();
+      this.#ports?.close();
+    });
     return this.#leaving;
   }
 
@@ -158,12 +173,37 @@ export class ClusterSystem {
           );
         },
         report: (event) => this.#report(event),
+        toCaller: (connection, frame) => this.#callerPort.send(connection, frame),
       },
-      this.#application,
+      {
+        onSession: () => {
+          this.#application.onSession();
+          this.#callerPort.announce();
+        },
+        onMessage: (message) => this.#application.onMessage(message),
+      },
     );
     this.#server = server;
     ports.server = server;
     return server;
+  }
+
+  #portStatus(): PortStatus | string {
+    const { replicas, topology } = this.#store;
+    const { link } = this.#server ?? {};
+    if (link === undefined || this.#running === undefined) return 'it is starting';
+    const { shortage } = replicas.capacity ?? {};
+    const { addresses = [], address = '', restoredFrom = '' } = topology.peers ?? {};
+    return {
+      cluster: topology.description.cluster ?? '',
+      clusterVersion: replicas.system.clusterVersion,
+      reachesActors: link.isConnected && replicas.lifecycle.conflict === undefined,
+      elections: link.active?.epoch ?? 0,
+      shortages: shortage ? [shortage] : [],
+      members: addresses,
+      member: address,
+      restoredFrom,
+    };
   }
 
   #report(event: ServerReport): void {
@@ -251,19 +291,10 @@ export class ClusterSystem {
   #health(): SystemHealth {
     const { definition, version } = this.#parts;
     const { role, link } = this.#server as ClusterServer;
-    const report = role === 'active' ? this.#drivers?.health() : link.health;
-    const healthOf = (name: string): [string, ActorHealth] => {
-      // The active version may lack an actor of this one.
-      const status = report === undefined && this.#leaving === undefined ? 'restarting' : 'stopped';
-      const health = report?.[name] ?? { status, ...NO_COUNTS, lastError: undefined };
-      return [name, { ...health, lastError: health.lastError && reportedError(health.lastError) }];
-    };
+    const report = role === 'active' ? this.#drivers?.target.health() : link.health;
     const { server = '', version: activeVersion = '' } = link.active ?? {};
     return {
-      isRunning:
-        report !== undefined && Object.values(report).every((it) => it.status === 'running'),
-      actors: Object.fromEntries(Object.keys(definition.actors).map(healthOf)),
-      families: Object.fromEntries(Object.keys(definition.families ?? {}).map(healthOf)),
+      ...reportedHealth(definition, report, { isClosed: this.#leaving !== undefined }),
       cluster: {
         server: this.#name,
         version,

@@ -20,8 +20,9 @@ import {
 import { describeFailure } from '../../../runtime/host/failure.js';
 import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
 import type { CloseOptions } from '../options.js';
-import { ActiveLink, type ActiveServer, type LinkListener } from './calls/active-link.js';
-import { Relay, type RelayTarget } from './calls/relay.js';
+import { ActiveLink, type ActiveServer } from './calls/active-link.js';
+import { Relay, type RelayTarget, type Route } from './calls/relay.js';
+import type { LinkListener } from './calls/session-link.js';
 import { decodeFrame, TRAFFIC } from './calls/stream.js';
 import { MajorityClock } from './majority-clock.js';
 import { type Cancel, randomId, type TableClient } from './table/client.js';
@@ -34,7 +35,7 @@ import {
   shouldHandOver,
   vacancyOf,
 } from './takeover-rule.js';
-import { LEASE_MS, Tenure, type TenureEnd } from './tenure.js';
+import { LEASE_MS, TENURE_CELLS, Tenure, type TenureEnd } from './tenure.js';
 
 const TICK_MS = 250;
 /** A server whose status is older than this does not count. */
@@ -45,7 +46,8 @@ const RELEASE_MS = 1_000;
 const RETRY_MS = 5_000;
 
 /** The drivers of one epoch. They have loaded the module, and wait for their rows. */
-export interface Drivers extends RelayTarget {
+export interface Drivers {
+  readonly target: RelayTarget;
   /** Checks the rows, boots, and records a new version. After `stop`, `done` is ignored. */
   start(epoch: DriverEpoch, done: (error?: Error) => void): void;
   /** Starts no more promises, and waits for the running ones. */
@@ -75,6 +77,10 @@ export interface ServerPorts {
   sharedNumbers(length: number): Float64Array;
   /** May lose the message, whose parts it concatenates. */
   transmit(server: string, message: readonly Uint8Array[]): void;
+  /** Sends a frame to a remote caller that is connected to this server. */
+  toCaller(connection: number, frame: readonly Uint8Array[]): void;
+  /** See `CallerStore.ttlMs`. */
+  readonly callerTtlMs?: number;
   /** All servers, including this one. */
   servers(): readonly { readonly name: string; readonly isLeaving?: boolean }[];
   isConnected(server: string): boolean;
@@ -211,7 +217,20 @@ export class ClusterServer {
       this.#learn(table);
       if (role === 'active' && table.holder === server) this.link.follow(activeIn(table));
       this.reconsider();
-    } else if (this.role !== 'starting') this.#epoch?.relay.receive(server, decodeFrame(payload));
+    } else if (payload[0] === TRAFFIC.toActive) this.#relay?.receive(server, decodeFrame(payload));
+    else {
+      const reader = new ByteReader(payload.subarray(1));
+      const connection = reader.number();
+      if (payload[0] === TRAFFIC.toCaller) this.#ports.toCaller(connection, [reader.rest()]);
+      else this.#relay?.receiveFromCaller({ server, connection }, reader.rest());
+    }
+  }
+
+  /** Passes a frame of a remote caller of this server to the active server. */
+  fromCaller(connection: number, frame: Uint8Array): void {
+    const { server } = this.link.active ?? {};
+    if (server === this.#name) this.#relay?.receiveFromCaller({ server, connection }, frame);
+    else if (server) this.#ports.transmit(server, [headOf(TRAFFIC.fromCaller, connection), frame]);
   }
 
   /** Call this when the leader or a connection has changed. */
@@ -243,12 +262,24 @@ export class ClusterServer {
     this.link.close(reason);
   }
 
+  /** Undefined unless the drivers have booted. */
+  get #relay(): Relay | undefined {
+    return this.role === 'starting' ? undefined : this.#epoch?.relay;
+  }
+
+  #transmit({ server, connection }: Route, frame: readonly Uint8Array[]): void {
+    const { transmit, toCaller } = this.#ports;
+    if (connection === undefined) transmit(server, frame);
+    else if (server === this.#name) toCaller(connection, frame);
+    else transmit(server, [headOf(TRAFFIC.toCaller, connection), ...frame]);
+  }
+
   #tick(): void {
     const { leader, requestLeadership } = this.#ports;
     this.reconsider();
     this.#announce('always');
     this.link.tick();
-    if (this.role !== 'starting') this.#epoch?.relay.tick();
+    this.#relay?.tick();
     if (this.role === 'active' && leader() !== this.#name) requestLeadership();
   }
 
@@ -375,7 +406,7 @@ export class ClusterServer {
   }
 
   #beginEpoch(claimed: ControlResult, claimSentMs: number): void {
-    const { loop, table, transmit, sharedNumbers } = this.#ports;
+    const { loop, table, sharedNumbers, callerTtlMs: ttlMs } = this.#ports;
     const drivers = this.#drivers;
     assert(drivers !== undefined && this.#epoch === undefined, 'only a standby begins an epoch');
     const onEnd = (reason: TenureEnd): void => {
@@ -384,8 +415,21 @@ export class ClusterServer {
     const majorityClock = this.#majorityClock;
     const parts = { loop, table, claimed, claimSentMs, majorityClock, sharedNumbers, onEnd };
     const tenure = new Tenure(parts);
-    const afterCommit = (done: () => void): void => tenure.afterCommit(done);
-    const relay = new Relay({ loop, target: drivers, afterCommit, transmit, cells: tenure.cells });
+    const relay = new Relay({
+      loop,
+      target: drivers.target,
+      active: { server: this.#name, version: this.version },
+      callerStore: {
+        ids: claimed.callers ?? [],
+        save: (callers, done) => tenure.note({ callers }, done),
+        ttlMs,
+      },
+      confirm: (slot, timeMs) => {
+        tenure.cells[TENURE_CELLS.confirmedMs + slot] = timeMs;
+      },
+      afterCommit: (done) => tenure.afterCommit(done),
+      transmit: (route, frame) => this.#transmit(route, frame),
+    });
     this.#epoch = { tenure, relay, drivers };
   }
 
@@ -438,6 +482,10 @@ export class ClusterServer {
     this.#endedTenure = undefined;
     this.#wait(RELEASE_MS, { type: 'tableReleased' }, cancel);
   }
+}
+
+function headOf(traffic: number, connection: number): Uint8Array {
+  return new ByteWriter(9).u8(traffic).number(connection).finish();
 }
 
 function activeIn({ holder, epoch, version }: TableProgress): ActiveServer {

@@ -6,24 +6,22 @@ import { describeFailure } from '../../../runtime/host/failure.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { hasChanged, type ModuleHash } from '../../../runtime/loader/module-hash.js';
 import { isRecorded, type PinnedCode } from '../../../runtime/loader/pinned.js';
-import { ConclaveError, usage } from '../../../runtime/support/errors.js';
+import { usage } from '../../../runtime/support/errors.js';
 import { queueMicrotask } from '../../../runtime/support/timers.js';
 import { DEFAULT_DRAIN } from '../application/application.js';
 import { place } from '../application/placement.js';
-import { type Asker, REAL_CLOCK } from '../application/snapshot-reader.js';
+import { REAL_CLOCK } from '../application/snapshot-reader.js';
 import type { SystemDefinition } from '../define.js';
 import { ownerOf } from '../messaging/addresses.js';
-import { refusalOf } from '../messaging/messages.js';
 import { type OpenSystem, openThreads, spawnAll, warnOfSkippedState } from '../open-threads.js';
 import type { CloseOptions, SystemOptions } from '../options.js';
 import { liveRows } from '../storage/rows.js';
-import { type Question, sharedCounters } from '../threads/feed.js';
+import { sharedCounters } from '../threads/feed.js';
 import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
-import type { Carried, Command, HealthReport } from './calls/messages.js';
+import { ThreadTarget } from './calls/thread-target.js';
 import { Probation, type WaitingStep } from './probation.js';
 import type { DriverEpoch, Drivers } from './server.js';
 import { checkUnclaimedRows } from './stored-rows.js';
-import type { Cancel } from './table/client.js';
 import { recordsIn } from './table/protocol.js';
 import { clusterUnixMs, TENURE_CELLS } from './tenure.js';
 import { type DriverStart, type FromDriver, PROCESS_LOOP, VERDICTS } from './thread-link.js';
@@ -51,6 +49,7 @@ interface DriverChannel {
 
 export class ThreadDrivers implements Drivers {
   opened!: OpenSystem;
+  target!: ThreadTarget;
   readonly #parts: ModuleParts;
   readonly #channels = new Map<Address, DriverChannel>();
   /** Resolves when each driver has loaded the module. */
@@ -111,44 +110,6 @@ export class ThreadDrivers implements Drivers {
     }, done);
   }
 
-  call({ driver, correlation, payload }: Carried<'call'>, options: { isRepeated: boolean }): void {
-    const { endpoint, references } = this.opened.application;
-    const error = this.#unreachable(driver);
-    if (error !== undefined) {
-      const refusal = refusalOf({ from: driver, correlation }, describeFailure(error));
-      const reply = { driver, correlation, payload: refusal.payload as Uint8Array };
-      this.#epoch?.relay.reply({ type: 'reply', ...reply });
-      return;
-    }
-    const { repeats } = references.caller;
-    if (options.isRepeated) repeats.set(driver, (repeats.get(driver) ?? 0) + 1);
-    endpoint.send({ to: driver, kind: 'custom', rpc: 'request', correlation, payload });
-  }
-
-  ask(driver: Address, question: Question, asker: Asker): Cancel {
-    const { reader } = this.opened.placements.get(driver) ?? {};
-    if (reader !== undefined) return reader.ask(question, asker);
-    // Only a newer or an older version has this driver. It has no dead letters that can be handled.
-    if (question.type === 'letters') asker.answer({ type: 'letters', letters: [] });
-    else if (question.type !== 'watch') asker.fail(this.#unreachable(driver));
-    return () => {};
-  }
-
-  command({ type, name }: Command, done: (error?: unknown) => void): void {
-    this.opened.application.calls[type](name).then(() => done(), done);
-  }
-
-  health(): HealthReport {
-    const { actors, families } = this.opened.application.calls.health();
-    const entries = Object.entries({ ...actors, ...families }).map(([name, health]) => {
-      return [
-        name,
-        { ...health, lastError: health.lastError && describeFailure(health.lastError) },
-      ];
-    });
-    return Object.fromEntries(entries);
-  }
-
   finishPromises({ drainMs, finishPromises = true }: CloseOptions, done: () => void): void {
     const { tenure, probation } = this.#epoch ?? {};
     if (tenure === undefined) return;
@@ -180,7 +141,7 @@ export class ThreadDrivers implements Drivers {
 
   async #open(versionCell: Int32Array): Promise<void> {
     const { definition, hash, code, options } = this.#parts;
-    const { network, onEvent } = options;
+    const { network, onActorEvent: onEvent = options.onEvent } = options;
     const placements = place(definition, options, (driver) => ({
       ...REAL_CLOCK,
       unixMs: () => {
@@ -199,6 +160,7 @@ export class ThreadDrivers implements Drivers {
       eventObserver: (event: SystemEvent) => this.#onEvent(event),
     };
     this.opened = await openThreads({ definition, placements, options, systemOptions });
+    this.target = new ThreadTarget(this.opened, definition, () => this.#epoch?.relay);
     const { endpoint } = this.opened.application;
     endpoint.isRelay = true;
     endpoint.onMessage = (envelope: Envelope) => this.#epoch?.relay.fromDriver(envelope);
@@ -282,17 +244,6 @@ export class ThreadDrivers implements Drivers {
     if (port === undefined || promises === undefined || cells === undefined) return;
     const buffers = rows.map(({ buffer }) => buffer as ArrayBuffer);
     port.postMessage({ rows, isChecked, cells, promises } satisfies DriverStart, buffers);
-  }
-
-  #unreachable(driver: Address): Error | undefined {
-    const { supervisor, reader } = this.opened.placements.get(driver) ?? {};
-    if (supervisor === undefined) {
-      const problem = `the active version of the module has no '${ownerOf(driver)}'`;
-      return new ConclaveError('NO_SUCH_ACTOR', `${problem}; finish the deploy first`);
-    }
-    if (!supervisor.hasGivenUp) return undefined;
-    const message = `the actor '${driver}' crashed, and will not restart`;
-    return reader?.endReason ?? new ConclaveError('ACTOR_FAILED', message);
   }
 }
 

@@ -7,6 +7,8 @@
  * The first four are little-endian doubles, and the token is ASCII.
  */
 import type { Address } from '../../../../actors/ports.js';
+import { type ConclaveError, usage } from '../../../runtime/support/errors.js';
+import { CORRELATIONS_PER_CALLER } from './caller-table.js';
 import { headerAt } from './messages.js';
 
 const KEY_AT = 24;
@@ -19,7 +21,7 @@ const scratch = new Uint8Array(TOKEN_AT);
 const doubles = new DataView(scratch.buffer);
 
 export interface CallNumbers {
-  /** Random, and new for each start of the caller's system. */
+  /** Random, and new for each start of the caller's system. A remote caller's is negative. */
   readonly caller: number;
   /** Counts the caller's calls to one driver, from 1. */
   readonly number: number;
@@ -33,14 +35,15 @@ export const CALLERS_PER_SLOT = 2 ** 44;
 export const CORRELATIONS_PER_SLOT = 2 ** 45;
 
 export function slotOfCorrelation(correlation: number): number {
-  return Math.floor(correlation / CORRELATIONS_PER_SLOT);
+  const range = correlation < 0 ? CORRELATIONS_PER_CALLER : CORRELATIONS_PER_SLOT;
+  return Math.floor(correlation / range);
 }
 
 export type CallerKey = Address | number;
 
-/** The calls of all servers of a cluster come from one address, so their slots tell them apart. */
+/** All servers of a cluster and all remote callers have one address, so they need other keys. */
 export function callerKeyOf(from: Address, { caller }: CallNumbers): CallerKey {
-  return Math.floor(caller / CALLERS_PER_SLOT) || from;
+  return caller < 0 ? caller : Math.floor(caller / CALLERS_PER_SLOT) || from;
 }
 
 export interface CallKey {
@@ -52,6 +55,10 @@ export interface CallKey {
 
 export interface CallHeader extends CallNumbers {
   readonly key: CallKey | undefined;
+}
+
+export function keyWithoutPersist(name: Address): ConclaveError {
+  return usage(`'${name}' cannot remember an idempotencyKey; give it 'persist: true'`);
 }
 
 export function headerBytesOf(idempotencyKey: string | undefined): number {

@@ -66,7 +66,10 @@ const CONTROL_KINDS = [
   'unknown',
   /** An application has pending calls, and asks whether their receiver has restarted. */
   'callProbe',
-  /** The application must send its pending calls again; see `calls/calls.ts`. */
+  /**
+   * The application must send its pending calls again; see `calls/calls.ts`. `position` is the id
+   * of a remote caller, or 0.
+   */
   'resend',
 ] as const;
 

@@ -251,6 +251,10 @@ export function labelOf(payload: Uint8Array): string | undefined {
   return kindOf(payload) && decoder.decode(payload.subarray(HEADER_BYTES, labelEnd(payload)));
 }
 
+export function isMessage(payload: Uint8Array): boolean {
+  return kindOf(payload) !== undefined;
+}
+
 /** Returns the position of a call's header, or undefined if the message has none. */
 export function headerAt(payload: Uint8Array): number | undefined {
   return (payload[1] as number) & HAS_HEADER ? labelEnd(payload) + 1 : undefined;

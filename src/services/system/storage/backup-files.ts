@@ -36,7 +36,7 @@ import { ConclaveError, storageError } from '../../../runtime/support/errors.js'
 import { listOf } from '../../../runtime/support/list-of.js';
 import type { RecordBatch } from './backup-capture.js';
 
-const MANIFEST = 'conclave-backup.json';
+export const MANIFEST = 'conclave-backup.json';
 const FORMAT = 'conclave-system-backup';
 
 export interface BackupManifest {

@@ -24,7 +24,7 @@ export const ROW = {
   letter: '!',
   /** The attempt of `poison-guard.ts`. The name is that of a sender, or a member's address. */
   attempt: '~',
-  /** The numbers of calls and their replies; see `calls/call-log.ts`. It has no name. */
+  /** The numbers of calls and their replies; see `calls/call-log.ts`. */
   calls: 'c',
   /** A key of `calls/idempotency-keys.ts`, whose token is the name. */
   key: 'k',

@@ -19,6 +19,7 @@ import type { SystemActor } from '../define.js';
 import { ACTOR_COUNTERS, type MachineHost, type PartitionHost } from '../host.js';
 import type { LinkHost, LinkMemory, LocalDriver } from '../links/link-host.js';
 import type { SystemNames } from '../messaging/addresses.js';
+import { CallerTable } from '../messaging/caller-table.js';
 import { refusalOf } from '../messaging/messages.js';
 import { type Concurrency, nameIn } from '../promise-options.js';
 import type { InvokeSlots } from '../stepping/stepper.js';
@@ -56,6 +57,8 @@ export interface ThreadInput {
   /** See `ACTOR_COUNTERS`. */
   readonly counts: Float64Array;
   readonly links: LinkMemory;
+  /** The memory of the system's `CallerTable`. */
+  readonly callers: Float64Array;
   /** See `fatal-work.ts`. */
   readonly workMarks: Float64Array;
   /** For each invoke of the machine, 1 once any thread has reported that it dropped an event. */
@@ -162,7 +165,7 @@ export function threadHost(
     names,
     cluster: thread,
     links: linkHostOf(drivers, input, context),
-    workMarks: input.workMarks,
+    ...sharedMemoryOf(input),
     newInvokeKey: () => randomUUID(),
     ...(concurrency && { slots: slotsOf(spec, concurrency, reporter) }),
     supervisor: new Supervisor(supervision, input.crashLog),
@@ -222,6 +225,13 @@ function countersOf(counts: Float64Array): Required<Pick<MachineHost, 'addCount'
 /** The position may be too high, because a restart may have loaded an edited machine. */
 function isFirstReport(reported: Int32Array, at: number): boolean {
   return at < reported.length && Atomics.exchange(reported, at, 1) === 0;
+}
+
+function sharedMemoryOf({
+  callers,
+  workMarks,
+}: HostInput): Pick<MachineHost, 'callers' | 'workMarks'> {
+  return { callers: new CallerTable(callers, () => processClock.now() / 1000), workMarks };
 }
 
 function ignoredReporter(

@@ -1,10 +1,13 @@
-/** `conclave admin`: inspects or changes a running store. */
+/** `conclave admin`: inspects or changes a running store or system. */
 
 import { ADMIN_VERBS } from '../../../services/redis/admin/admin-request.js';
 import type { CommandHelp, Invocation } from '../command.js';
 import { port, text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
+  data: text('--data <dir>', {
+    text: 'reach the system that runs on this data directory, instead of a port',
+  }),
   host: text('--host <host>', { text: "the server's host name or address", initial: '127.0.0.1' }),
   port: port('--port <port>', {
     text: "the server's --port; with --cluster, any of its ports",
@@ -41,7 +44,7 @@ const verbs = ADMIN_VERBS.map(({ verb, operands, text }) => {
 
 export const admin = {
   name: 'admin',
-  summary: 'inspect or change the groups, replicas, shards and servers of a running store',
+  summary: 'inspect, back up or change a running store or system, and its servers',
   usage: '[options] <verb> [words…]',
   operands: { '<verb>': 'the command to run; see below', '[words...]': "the verb's arguments" },
   options,
@@ -49,6 +52,8 @@ export const admin = {
     `Verbs:\n${verbs.join('\n')}`,
     'The command exits with 0 when the change is complete. The store keeps serving, but a moving ' +
       'shard pauses briefly. Redis clients can send the same verbs with CONCLAVE.ADMIN.',
+    'A system has no shards, and on a single server takes only status, backup and stop. Its ' +
+      'backup is a new directory, which the server writes.',
     'Ctrl-C does not cancel a change that has started. It is safe to repeat a change at any ' +
       'server, except add-replica without COUNT, which may add a second replica.',
     "'conclave restore' creates a new cluster from a backup. If most servers are lost for " +
@@ -57,6 +62,7 @@ export const admin = {
   examples: [
     { line: 'admin status', does: 'show leaders and shard assignments' },
     { line: 'admin backup store.backup', does: 'back up the store while it serves' },
+    { line: 'admin --data data status', does: 'show the actors of a running system' },
     { line: 'admin join 3', does: 'add group 3 and rebalance the shards' },
     { line: 'admin move 4,5 1', does: 'move shards 4 and 5 to group 1' },
   ],

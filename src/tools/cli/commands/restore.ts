@@ -13,12 +13,13 @@ export const restore = {
   name: 'restore',
   summary: 'create a new cluster from a backup, or check a backup',
   usage: '[options] <file>',
-  operands: { '<file>': "a file from 'conclave admin backup', or - for standard input" },
+  operands: { '<file>': "the result of 'conclave admin backup', or - for standard input" },
   options,
   notes: [
     'Stop all servers of the old cluster first. Restore on one server, give the others empty ' +
       'directories, and start them all as a new cluster. Restoring the same file on every server ' +
       'works too.',
+    "A system's backup is a directory. Its copy starts on a single server or in a new cluster.",
     'A file is checked before anything is written. Standard input is checked while it is copied, ' +
       'and the copy is removed if it is corrupt.',
   ],

@@ -1,10 +1,10 @@
-/** `conclave serve`: runs a server for Redis clients, clerks or durable statecharts. */
+/** `conclave serve`: runs a server for Redis clients, clerks, durable statecharts or a system. */
 import type { CommandHelp } from '../command.js';
 import { serveOptions as options } from '../serve-options.js';
 
 export const serve = {
   name: 'serve',
-  summary: 'run a replicated server for Redis clients, key/value clients or durable statecharts',
+  summary: 'run a server for a system, Redis clients, key/value clients or durable statecharts',
   usage: '[options]',
   operands: {},
   options,
@@ -18,8 +18,11 @@ export const serve = {
       "their code. --port then serves only 'conclave admin', for this OS user on this machine. " +
       'The server prints: ready store=HOST:PORT admin=HOST:PORT, or durable= instead of store=. ' +
       'Its visualizer starts only with --http-port, --http-socket or --allow-faults.',
-    'With --store or --durable, --memory uses a temporary directory, which the server deletes ' +
-      'when it stops. --peer-port 0 then picks a free port.',
+    'With --system, the server runs the actors of a module, alone or with --join, and callers ' +
+      'use connectSystem. It prints: ready system=HOST:PORT admin=HOST:PORT. It has no ' +
+      'visualizer.',
+    'With --store, --durable or --system, --memory uses a temporary directory, which the server ' +
+      'deletes when it stops. --peer-port 0 then picks a free port.',
     'Options on the command line override those in the --config file.',
   ],
   examples: [
@@ -30,6 +33,7 @@ export const serve = {
     { line: 'serve --allow-faults', does: 'allow fault injection from the visualizer' },
     { line: 'serve --store', does: "a key/value store; try it with 'conclave kv'" },
     { line: 'serve --durable', does: 'store durable statecharts; clients connect to port 6370' },
+    { line: 'serve --system shop.ts --data data', does: 'run a system; callers use port 6370' },
     { line: 'serve --memory --port 0', does: 'for tests: any free port, no files' },
     { line: 'serve --store --memory --port 0 --peer-port 0', does: 'the same for --store' },
     { line: 'serve --cluster --port 7000', does: 'Redis Cluster mode, on ports 7000 and 7001' },

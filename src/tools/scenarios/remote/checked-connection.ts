@@ -76,8 +76,8 @@ export class CheckedConnection {
       },
       writing: (frame) => {
         const message = messageIn(TO_SERVER, frame.subarray(LENGTH_BYTES));
-        if (message.type !== 'call') this.isSpare = message.isSpare;
-        else if (this.isSpare && message.id !== PROBE.id) {
+        if ('isSpare' in message) this.isSpare = message.isSpare;
+        else if (this.isSpare && message.type === 'call' && message.id !== PROBE.id) {
           this.#fail('S110', 'client', 'sent a call on its spare connection to');
         }
         this.#wasSpare ||= this.isSpare;

@@ -1,11 +1,15 @@
 /** The injected bugs of the scenario `replicated-system`, by the guarantee that they break. */
+
+import type { Relay } from '../../../services/system/cluster/calls/relay.js';
 import type { DriverLink } from '../../../services/system/cluster/driver-host.js';
 import type { StartOutcome } from '../../../services/system/cluster/start-rule.js';
 import { ACCEPTED, type Commit } from '../../../services/system/cluster/table/protocol.js';
 import { SystemTable } from '../../../services/system/cluster/table/table.js';
 import { TENURE_CELLS, type Tenure } from '../../../services/system/cluster/tenure.js';
+import type { CallerTable } from '../../../services/system/messaging/caller-table.js';
 import { ROW, rowsOf } from '../../../services/system/storage/link-rows.js';
 import { decodeRow } from '../../../services/system/storage/rows.js';
+import type { CallerProcess } from './caller-process.js';
 
 export interface ClusterBug {
   readonly what: string;
@@ -17,6 +21,10 @@ export interface ClusterBug {
   link?(link: DriverLink): Partial<DriverLink>;
   /** Called just before the relay waits for the commit that confirms a read. */
   onRead?(tenure: Tenure): void;
+  /** These three replace methods of a new object. */
+  onRelay?(relay: Relay): void;
+  onCaller?(caller: CallerProcess): void;
+  onCallerTable?(table: CallerTable): void;
   /** Replaces the rule that ends a start. */
   startOutcome?(activeVersion: string | undefined): StartOutcome;
 }
@@ -62,6 +70,104 @@ export const CLUSTER_BUGS: Readonly<Record<string, ClusterBug>> = {
       const get = (target: Float64Array, key: string | symbol) =>
         Number(key) >= TENURE_CELLS.confirmedMs ? Infinity : target[Number(key)];
       return { cells: new Proxy(cells, { get }) };
+    },
+  },
+  // A remote caller's call applies once and in order, and its reply arrives.
+  'takeover-omits-remote-calls': {
+    what: "a driver starts without the numbers of the remote callers' calls",
+    caughtBy: ['S15'],
+    omits: (owner, record) => rowsOf(ROW.calls, [decodeRow(owner, record)]).some((it) => it.name),
+  },
+  'repeats-after-expiry': {
+    what: 'a remote caller whose id has expired repeats its pending calls with the new id',
+    caughtBy: ['S15'],
+    onCaller: ({ application }) => {
+      const identify = application.identify.bind(application);
+      application.identify = (id) => identify(id, 0);
+    },
+  },
+  'repeats-newest-first': {
+    what: 'a remote caller repeats its pending calls in reverse order',
+    caughtBy: ['system.order'],
+    onCaller: ({ application, link }) => {
+      const onSession = application.onSession.bind(application);
+      application.onSession = () => {
+        const calls: Parameters<typeof link.call>[0][] = [];
+        link.call = (call) => calls.push(call) > 0;
+        onSession();
+        Reflect.deleteProperty(link, 'call');
+        // The oldest call stays first, because a driver asks again for any call that precedes it.
+        for (const call of [...calls.slice(0, 1), ...calls.slice(1).reverse()]) link.call(call);
+      };
+    },
+  },
+  'forgets-remote-replies-early': {
+    what: 'a driver deletes a stored reply before the remote caller has it',
+    caughtBy: ['L8'],
+    onCallerTable: (table) => {
+      table.confirmedMs = () => Infinity;
+    },
+  },
+  'drops-subscriptions': {
+    what: 'a subscription of a remote caller ends with its first session',
+    caughtBy: ['L8'],
+    onCaller: ({ link }) => {
+      const ask = link.ask.bind(link);
+      link.ask = (driver, question, { answer, fail }) => {
+        let first: typeof link.admission;
+        const take: typeof answer = (it) => {
+          first ??= link.admission;
+          if (question.type !== 'watch' || first === link.admission) answer(it);
+        };
+        return ask(driver, question, { answer: take, fail });
+      };
+    },
+  },
+  // A remote caller's id outlasts a failover, is never reused, and leaves nothing behind.
+  'loses-caller-ids': {
+    what: 'the table does not store the ids of the remote callers',
+    caughtBy: ['system.identity'],
+    Table: class extends SystemTable {
+      protected override commit(commit: Commit): ReturnType<SystemTable['commit']> {
+        return super.commit({ ...commit, note: commit.note && { ...commit.note, callers: [] } });
+      }
+    },
+  },
+  'reuses-caller-ids': {
+    what: 'the ids of remote callers come from a counter that starts again in each epoch',
+    caughtBy: ['system.identity'],
+    onRelay: ({ callers }) => {
+      let last = 0;
+      callers.newId = () => --last;
+    },
+  },
+  'never-expires-callers': {
+    what: 'the id of a remote caller that has crashed stays forever',
+    caughtBy: ['L8'],
+    onRelay: ({ callers }) => {
+      callers.tick = () => [];
+    },
+  },
+  'keeps-caller-rows': {
+    what: 'a driver keeps the numbers of a remote caller that has ended',
+    caughtBy: ['L8'],
+    onCallerTable: (table) => {
+      table.has = () => true;
+    },
+  },
+  // A remote caller has a bounded queue, and no rights of an operator.
+  'queues-without-limit': {
+    what: 'the relay keeps all snapshots for a remote caller that takes none',
+    caughtBy: ['system.queue'],
+    onRelay: (relay) => {
+      relay.callerBacklogBytesMax = () => Infinity;
+    },
+  },
+  'obeys-callers': {
+    what: "the relay runs a remote caller's command",
+    caughtBy: ['system.rights'],
+    onRelay: (relay) => {
+      relay.allows = () => true;
     },
   },
   // Nothing leaves before its commit, and no read is stale.

@@ -19,11 +19,13 @@ import {
 } from '../../../services/system/cluster/table/protocol.js';
 import { LEASE_MS } from '../../../services/system/cluster/tenure.js';
 import { driverOf, hashOf, ownerOf } from '../../../services/system/messaging/addresses.js';
+import { ROW, rowsOf } from '../../../services/system/storage/link-rows.js';
 import { isSameBytes, readRecord } from '../../../services/system/storage/records.js';
 import { decodeRow, type RowKey } from '../../../services/system/storage/rows.js';
 import type { Simulation } from '../../sim/simulation.js';
 import { EPOCH_MICROS } from '../kv/options.js';
 import { ACCOUNTS, accountIn, NAMES, type Statement } from './bank.js';
+import { CallerChecker } from './caller-checker.js';
 import { type FreezingThread, MILLI } from './threads.js';
 
 /** A timer may be this late. */
@@ -62,6 +64,7 @@ export class HashedRows {
 }
 
 export class BankChecker {
+  readonly callers: CallerChecker;
   readonly invokes = new Set<WatchedInvoke>();
   /** The state after the last claim or release. */
   table = EMPTY_STATE;
@@ -79,8 +82,14 @@ export class BankChecker {
   readonly #moments = [0];
   /** When the table last took a claim or a commit of each server. */
   readonly #acceptedAt = new Map<string, Micros>();
+  /** The application that has called each transfer. Its later transfers have higher ids. */
+  readonly #transferCallers = new Map<number, object>();
+  /** For each driver, the ids of the remote callers that have a row. */
+  readonly #callerRows = new Map<Address, number[]>();
+
   constructor(sim: Simulation) {
     this.#sim = sim;
+    this.callers = new CallerChecker(sim);
     sim.invariant('system.lease', () => this.#checkInvokes());
   }
 
@@ -103,6 +112,8 @@ export class BankChecker {
     }
     const { isLast, note, bytes } = decodeCommit(command);
     if (result[0] === ACCEPTED && note?.version) this.recordedVersions.push(note.version);
+    if (result[0] === ACCEPTED && note?.callers)
+      this.callers.onStored(stateIn(snapshot()).callers ?? []);
     if (result[0] === ACCEPTED) this.#acceptedAt.set(server, sim.now);
     if (!isLast) sim.sometimes('system: a write spans several commits');
     else if (bytes.length > 0) this.#checkTable(rowsIn(snapshot()));
@@ -127,6 +138,20 @@ export class BankChecker {
       const problem = `an answer shows step ${length} of '${account}' after step ${seen} was seen`;
       this.#sim.violate('system.S16', problem);
     };
+  }
+
+  onTransfer(application: object, id: number): void {
+    this.#transferCallers.set(id, application);
+  }
+
+  /** The length of an account's history in the table. */
+  lengthOf(account: Address): number {
+    return this.#historyOf(account).length;
+  }
+
+  /** See `CallerChecker.leftover`. */
+  leftover(live: readonly { readonly name: string }[]): string | undefined {
+    return this.callers.leftover(live, [...this.#callerRows.values()].flat());
   }
 
   onAcknowledged(account: Address, id: number): void {
@@ -175,6 +200,13 @@ export class BankChecker {
       if (!this.#writes.has(hash))
         sim.violate('system.atomic', `'${driver}' has a part of a write`);
       this.#checkAccounts(driver, values);
+      const callers = rowsOf(ROW.calls, values).filter(
+        (it) => it.name !== '' && it.value.length > 0,
+      );
+      this.#callerRows.set(
+        driver,
+        callers.map(({ number }) => -number),
+      );
     }
     this.#moments.push(totalHashOf(this.#drivers.values()));
   }
@@ -191,7 +223,18 @@ export class BankChecker {
       if (lost !== undefined) sim.violate('system.S13', `'${name}' has lost the transfer ${lost}`);
       else if (new Set(history).size < history.length) {
         sim.violate('system.S15', `'${name}' has booked a transfer twice`);
-      }
+      } else this.#checkOrder(name, history);
+    }
+  }
+
+  #checkOrder(account: Address, history: readonly number[]): void {
+    const lastIds = new Map<object | undefined, number>();
+    for (const id of history.filter((it) => it > 0)) {
+      const caller = this.#transferCallers.get(id);
+      const last = lastIds.get(caller) ?? 0;
+      lastIds.set(caller, id);
+      if (id > last) continue;
+      this.#sim.violate('system.order', `'${account}' books the transfer ${id} after ${last}`);
     }
   }
 
@@ -220,6 +263,10 @@ export class BankChecker {
     }
     return undefined;
   }
+}
+
+function stateIn(snapshot: Uint8Array): TableState {
+  return JSON.parse(new ByteReader(snapshot).text());
 }
 
 function rowsIn(snapshot: Uint8Array): TableRows {

@@ -1,10 +1,15 @@
 /** The drivers of one epoch on a simulated thread. It takes the place of `ThreadDrivers`. */
 import type { Address, Envelope } from '../../../../actors/ports.js';
+import {
+  CALLER_BACKLOG_BYTES_MAX,
+  type RelayTarget,
+} from '../../../services/system/cluster/calls/relay.js';
 import type { DriverEpoch, Drivers } from '../../../services/system/cluster/server.js';
 import { TENURE_CELLS } from '../../../services/system/cluster/tenure.js';
 import { FATAL_WORK_CELLS } from '../../../services/system/fatal-work.js';
 import { OWN_CELLS, SYSTEM_CELLS } from '../../../services/system/links/link-host.js';
 import { APPLICATION } from '../../../services/system/messaging/addresses.js';
+import { CALLER_CELLS, CallerTable } from '../../../services/system/messaging/caller-table.js';
 import { misfitIn } from './deploys.js';
 import { DRIVERS, type DriverSlot, Incarnation } from './incarnation.js';
 import type { FreezingThread } from './threads.js';
@@ -19,14 +24,16 @@ export type DriversParts = Pick<
   readonly version: string;
 };
 
-export class SimDrivers implements Drivers {
+export class SimDrivers implements Drivers, RelayTarget {
+  readonly target = this;
+  readonly callerCells = new Float64Array(CALLER_CELLS);
   readonly thread: FreezingThread;
   readonly #parts: DriversParts;
   #epoch: DriverEpoch | undefined;
   readonly #slots = new Map<Address, DriverSlot>();
   readonly #current = new Map<Address, Incarnation>();
-  /** Each function passes a pending read to the current incarnation of its driver. */
-  readonly #reads = new Set<() => void>();
+  /** Each function passes a read of that account to the current incarnation of its driver. */
+  readonly #reads = new Map<() => void, Address>();
 
   constructor(parts: DriversParts) {
     this.#parts = parts;
@@ -48,6 +55,7 @@ export class SimDrivers implements Drivers {
     }
     const system = new Int32Array(SYSTEM_CELLS.length);
     this.#epoch = epoch;
+    this.#watchRelay(epoch);
     for (const name of DRIVERS.keys()) {
       const slot = this.#newSlot(name, epoch, system);
       this.#slots.set(name, slot);
@@ -74,13 +82,13 @@ export class SimDrivers implements Drivers {
     last.stop();
     this.#current.set(driver, next);
     relay.broadcast({ type: 'resend', driver });
-    for (const read of this.#reads) read();
+    for (const read of this.#reads.keys()) read();
     tenure.afterCommit(() => {
       tenure.readRows(driver, (rows) => this.thread.soon(() => next.start(rows.get(driver) ?? [])));
     });
   }
 
-  call({ driver: to, correlation, payload }: Parameters<Drivers['call']>[0]): void {
+  call({ driver: to, correlation, payload }: Parameters<RelayTarget['call']>[0]): void {
     const ends = { from: APPLICATION, to, incarnation: 1 };
     this.#deliver({
       ...ends,
@@ -91,22 +99,30 @@ export class SimDrivers implements Drivers {
     });
   }
 
-  ask(...[driver, question, asker]: Parameters<Drivers['ask']>): () => void {
+  /** A read and a watch also get the account's later states, until they are withdrawn. */
+  ask(...[driver, question, asker]: Parameters<RelayTarget['ask']>): () => void {
     const { main, thread, bug } = this.#parts;
     const { name } = question as { name: Address };
     const answer = (state: Uint8Array | undefined): void => {
-      main.soon(() => this.#reads.delete(read) && asker.answer({ type: 'read', state }));
+      main.soon(() => this.#reads.has(read) && asker.answer({ type: 'read', state }));
     };
     const read = (): void => thread.soon(() => this.#current.get(driver)?.read(name, answer));
     if (this.#epoch !== undefined) bug?.onRead?.(this.#epoch.tenure);
-    this.#reads.add(read);
+    this.#reads.set(read, name);
     read();
     return () => this.#reads.delete(read);
   }
 
-  command(): void {}
+  /** Only remote callers send commands in this scenario. */
+  command(): void {
+    this.#parts.sim.violate('system.rights', "a remote caller's command reaches the drivers");
+  }
 
-  health(): ReturnType<Drivers['health']> {
+  outline(): string {
+    return '';
+  }
+
+  health(): ReturnType<RelayTarget['health']> {
     return {};
   }
 
@@ -135,12 +151,36 @@ export class SimDrivers implements Drivers {
     });
   }
 
+  #watchRelay({ relay }: DriverEpoch): void {
+    const { sim, checker, bug } = this.#parts;
+    const { callers } = relay;
+    const remove = callers.remove.bind(callers);
+    callers.remove = (id) => {
+      checker.callers.onEnded(id);
+      remove(id);
+    };
+    const tick = relay.tick.bind(relay);
+    let last = relay.callerBacklogs();
+    relay.tick = () => {
+      tick();
+      const current = relay.callerBacklogs();
+      for (const [session, bytes] of last) {
+        if (bytes <= CALLER_BACKLOG_BYTES_MAX() || (current.get(session) ?? 0) <= bytes) continue;
+        sim.violate('system.queue', `a remote caller's queue keeps growing above ${bytes} bytes`);
+      }
+      last = current;
+    };
+    bug?.onRelay?.(relay);
+  }
+
   #until(condition: () => boolean, done: () => void): void {
     this.#epoch?.tenure.after(POLL_MS, () => (condition() ? done() : this.#until(condition, done)));
   }
 
   #newSlot(name: Address, { tenure }: DriverEpoch, system: Int32Array): DriverSlot {
-    const { main } = this.#parts;
+    const { main, thread, bug } = this.#parts;
+    const callers = new CallerTable(this.callerCells, () => thread.elapsedMs());
+    bug?.onCallerTable?.(callers);
     const own = new Float64Array(OWN_CELLS.length);
     const reply = (envelope: Envelope) => this.#epoch?.relay.fromDriver(envelope);
     return {
@@ -149,6 +189,10 @@ export class SimDrivers implements Drivers {
       tenure,
       memory: { system, own, outgoingTo: new Int32Array(DRIVERS.size) },
       workMarks: new Float64Array(FATAL_WORK_CELLS),
+      callers,
+      onBooked: (account) => {
+        for (const [read, name] of this.#reads) if (name === account) read();
+      },
       route: (it) => (it.to === APPLICATION ? main.soon(() => reply(it)) : this.#deliver(it)),
     };
   }

@@ -19,6 +19,7 @@ import type { ActorQueries, MemberQueries, PartitionHost } from '../../../servic
 import { type LinkMemory, localDriversOf } from '../../../services/system/links/link-host.js';
 import { machineBinding } from '../../../services/system/machine-actor.js';
 import { ownerOf } from '../../../services/system/messaging/addresses.js';
+import type { CallerTable } from '../../../services/system/messaging/caller-table.js';
 import { decodeMessage } from '../../../services/system/messaging/messages.js';
 import { SILENT_HOST } from '../links/drivers.js';
 import { BANK, NAMES, SPEC, type Statement } from './bank.js';
@@ -39,7 +40,10 @@ export interface DriverSlot extends Omit<TableParts, 'network'> {
   readonly tenure: Tenure;
   readonly memory: LinkMemory;
   readonly workMarks: Float64Array;
+  readonly callers: CallerTable;
   route(envelope: Envelope): void;
+  /** Called after each committed step that adds to an account's history. */
+  onBooked(account: Address): void;
 }
 
 type Reader = (record: Uint8Array | undefined) => void;
@@ -159,7 +163,7 @@ export class Incarnation {
   }
 
   #host(): PartitionHost {
-    const { sim, name, thread, checker, memory, workMarks } = this.#slot;
+    const { sim, name, thread, checker, memory, workMarks, callers, onBooked } = this.#slot;
     const report = (_: Address, message: string): void => {
       sim.violate('system.S28', `'${name}' reports: ${message}`);
     };
@@ -170,6 +174,7 @@ export class Incarnation {
       names: NAMES,
       links: { drivers: DRIVERS, memory, probes: true, warn },
       workMarks,
+      callers,
       monotonicMs: () => thread.elapsedMs(),
       unixMs: () => thread.unixMs(),
       now: () => sim.now,
@@ -189,6 +194,7 @@ export class Incarnation {
       },
       emit: (account, payload) => {
         checker.onEffect(account, decodeMessage(payload)?.event as Statement, 'an emitted event');
+        onBooked(account);
       },
       reportException: report,
     };

@@ -2,7 +2,7 @@
  * Scenario `replicated-system`: three or five servers run a bank as `startSystem` does, with the
  * production code for takeovers, commits, sessions and drivers. The table has no Raft here, because
  * other scenarios check Raft. The scenario causes its own faults, which include wrong hints that
- * make two servers active at once.
+ * make two servers active at once. Remote callers come and go, and use any server.
  */
 import type { Micros } from '../../../../actors/ports.js';
 import type { Prng } from '../../../runtime/random/prng.js';
@@ -11,6 +11,7 @@ import type { Scenario, ScenarioRun, World } from '../../sim/scenario.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { ACCOUNTS, type BankEvent } from './bank.js';
 import { CLUSTER_BUGS } from './bugs.js';
+import { CallerProcess } from './caller-process.js';
 import { BankChecker } from './checker.js';
 import { DRIVERS } from './incarnation.js';
 import { type Cluster, ServerProcess } from './server-process.js';
@@ -24,6 +25,7 @@ const CLOCK_ERRORS_MS = [0, 500, -500, 20_000, -20_000, 7_200_000, -7_200_000];
 const ROLLBACK_MS_MAX = 3_000;
 const DEPLOY_POLL_MICROS = 200 * MILLI;
 const SERVERS_MIN = 3;
+const CALLERS = 2;
 const NO_TIMEOUT_MS = 3_600_000;
 
 export const replicatedSystem: Scenario = {
@@ -38,6 +40,7 @@ export const replicatedSystem: Scenario = {
     "system: a server reports 'handedOver'",
     "system: a server reports 'replaced'",
     "system: a server reports 'unfit'",
+    'system: a caller expires, and connects anew',
     'system: a start rejects',
     'system: a write spans several commits',
     'system: two servers are active',
@@ -54,6 +57,8 @@ class BankRun {
   /** The version with which a process starts. */
   #version = 'a';
   #lastId = 0;
+  readonly #callers: CallerProcess[] = [];
+  #callerCount = 0;
   #healedAt = Infinity;
 
   constructor({ sim, random, nodes, isCalm, hasBug }: World) {
@@ -66,12 +71,17 @@ class BankRun {
       table,
       random: sim.stream('threads'),
       processes: new Map(),
+      connections: new Map(),
       servers,
       rollBack: (it) => this.#rollBack(it),
     };
     this.#random = random;
     for (const name of servers) this.#start(name);
-    this.#repeat(random.pick([100, 300]) * MILLI, LAST_REQUESTS_MICROS, () => this.#request());
+    for (let at = 0; at < CALLERS; at++) this.#startCaller(at);
+    const serversRequest = () => this.#request(random.pick([...this.#cluster.processes.values()]));
+    const callersRequest = () => this.#request(random.pick(this.#callers));
+    this.#repeat(random.pick([100, 300]) * MILLI, LAST_REQUESTS_MICROS, serversRequest);
+    this.#repeat(random.pick([300, 900]) * MILLI, LAST_REQUESTS_MICROS, callersRequest);
     if (isCalm) return;
     parts.network.lossPpm = random.pick([0, 10_000, 100_000]);
     parts.network.latePpm = random.pick([0, 2_000, 20_000]);
@@ -79,6 +89,7 @@ class BankRun {
     const faults = Object.entries(this.#faults()).filter(() => random.bernoulli(2, 3));
     if (faults.length > 0)
       this.#repeat(random.pick([1, 3]) * SECOND, 0, () => this.#inject(faults));
+    this.#repeat(random.pick([1, 5]) * SECOND, 0, () => this.#disturbCaller());
     this.#repeat(random.pick([100, 3000]) * MILLI, 0, () => {
       const change = random.bernoulli(1, 4) ? 'restoreLeader' : 'changeLeader';
       if (sim.allowsFault('replica', TABLE, 'changes its replica')) table[change]();
@@ -87,11 +98,12 @@ class BankRun {
 
   run(): ScenarioRun {
     const { sim, network, checker, processes } = this.#cluster;
-    const unanswered = () =>
-      processes
-        .values()
+    const unanswered = () => {
+      const text = [...processes.values(), ...this.#callers]
         .map((it) => it.unanswered())
         .find(Boolean);
+      return text ? `${text} has not ended` : checker.leftover(this.#callers);
+    };
     return {
       faults: { actors: [], network: [], classes: [] },
       heal: () => {
@@ -103,8 +115,7 @@ class BankRun {
         if (sim.now <= this.#healedAt + LAST_REQUESTS_MICROS) return false;
         return (unanswered() ?? checker.unfinished()) === undefined;
       },
-      describe: () =>
-        unanswered() ? `L8: ${unanswered()} has not ended` : `L33: ${checker.unfinished()}`,
+      describe: () => (unanswered() ? `L8: ${unanswered()}` : `L33: ${checker.unfinished()}`),
       check: () => checker.checkTotal(),
       counters: () => ({ 'system.requests': this.#lastId, 'system.epochs': checker.table.epoch }),
     };
@@ -122,6 +133,48 @@ class BankRun {
 
   #start(name: string): void {
     this.#cluster.processes.set(name, new ServerProcess(this.#cluster, name, this.#version));
+  }
+
+  #startCaller(at: number): void {
+    const name = `c${++this.#callerCount}`;
+    this.#callers[at] = new CallerProcess(this.#cluster, name, this.#random.pick(ACCOUNTS));
+  }
+
+  #disturbCaller(): void {
+    const { sim, network, servers } = this.#cluster;
+    const random = this.#random;
+    const at = random.below(CALLERS);
+    const caller = this.#callers[at] as CallerProcess;
+    const micros = random.uniform(1, random.pick([2_000, 12_000])) * MILLI;
+    const replace = (end: () => void) => () => {
+      end();
+      this.#startCaller(at);
+    };
+    const cutCalls = (): void => {
+      for (const server of servers) network.cut(caller.name, server, micros);
+    };
+    const cutAnswers = (): void => {
+      for (const server of servers) network.cut(server, caller.name, micros);
+    };
+    const faults = {
+      disconnect: () => caller.disconnect(),
+      freeze: () => caller.main.freeze(micros),
+      'lose-calls': cutCalls,
+      'lose-answers': cutAnswers,
+      // The caller may expire with calls that were applied, and whose replies it has not received.
+      'lose-answers-then-calls': () => {
+        cutAnswers();
+        sim.after(Math.min(micros, SECOND), () => sim.now < this.#healedAt && cutCalls());
+      },
+      kill: replace(() => caller.kill()),
+      close: replace(() => caller.main.turn(() => caller.close())),
+      command: () => {
+        const ignore = (): void => {};
+        caller.main.turn(() => caller.link.command({ type: 'kill', name: 'bank' }, ignore, ignore));
+      },
+    };
+    const [text, fault] = random.pick(Object.entries(faults));
+    if (sim.allowsFault(`caller-${text}`, caller.name, `${text} for ${millis(micros)}`)) fault();
   }
 
   /** After a delay, the operator restarts the process with the version that loads every state. */
@@ -144,11 +197,10 @@ class BankRun {
     sim.after(DEPLOY_POLL_MICROS, () => this.#deployInTurn(version));
   }
 
-  /** One server makes a few requests in one turn. */
-  #request(): void {
-    const { sim, processes } = this.#cluster;
+  /** One server or remote caller makes a few requests in one turn. */
+  #request(process: ServerProcess | CallerProcess): void {
+    const { sim } = this.#cluster;
     const random = this.#random;
-    const process = random.pick([...processes.values()]);
     for (let count = random.pick([1, 1, 2, 4]); count > 0; count--) {
       const [account = '', to = ''] = random.shuffle(ACCOUNTS);
       const id = ++this.#lastId;
@@ -169,9 +221,9 @@ class BankRun {
         continue;
       process.main.turn(() => {
         if (!process.isServing) return;
-        if (type === 'read') process.read(account);
-        else if (type === 'backup') process.backup();
-        else process.call(account, event as BankEvent, timeoutMs);
+        if (type === 'backup' && 'backup' in process) process.backup();
+        else if (type === 'read' || type === 'backup') process.application?.read(account);
+        else process.application?.call(account, event as BankEvent, timeoutMs);
       });
     }
   }

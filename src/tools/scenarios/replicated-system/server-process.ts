@@ -1,32 +1,29 @@
 /** One process of a server: the production `ClusterServer`, and an application that calls it. */
-import type { Address, Envelope, Micros } from '../../../../actors/ports.js';
+import type { Micros } from '../../../../actors/ports.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
-import { RemoteApplication } from '../../../services/system/cluster/calls/remote-application.js';
 import { ClusterServer, type ServerPorts } from '../../../services/system/cluster/server.js';
 import { StartRule } from '../../../services/system/cluster/start-rule.js';
 import type { TableClient } from '../../../services/system/cluster/table/client.js';
 import type { TableState } from '../../../services/system/cluster/table/protocol.js';
-import { APPLICATION, driverOf, outgoing } from '../../../services/system/messaging/addresses.js';
-import { headerBytesOf } from '../../../services/system/messaging/call-header.js';
-import {
-  decodeMessage,
-  encodeMessage,
-  type Refusal,
-} from '../../../services/system/messaging/messages.js';
-import { accountIn, BANK, type BankEvent, NAMES, type Statement, statementOf } from './bank.js';
+import { BankApplication } from './bank-application.js';
+import type { CallerProcess } from './caller-process.js';
 import { SimDrivers } from './drivers.js';
 import type { TableHost, TableParts } from './table-host.js';
 import { FreezingThread } from './threads.js';
 
 const LOAD_MS_MAX = 300;
 const POLL_MS = 50;
+/** Shorter than many freezes, so that callers expire. */
+export const CALLER_TTL_MS = 4_000;
 
 /** The environment of all processes. */
 export interface Cluster extends TableParts {
   readonly random: Prng;
   readonly table: TableHost;
   readonly processes: Map<string, ServerProcess>;
+  /** By the numbers of their current connections. */
+  readonly connections: Map<number, CallerProcess>;
   readonly servers: readonly string[];
   /** Called when the start of a process rejects, or its version does not fit. */
   rollBack(process: ServerProcess): void;
@@ -39,13 +36,11 @@ export class ServerProcess {
   hasStarted = false;
   /** Both are undefined until the server has registered. */
   server: ClusterServer | undefined;
-  #application!: RemoteApplication;
+  application: BankApplication | undefined;
   drivers: SimDrivers | undefined;
   /** This server's opinions, which may be wrong. */
   leader: string | undefined;
   readonly disconnectedUntil = new Map<string, Micros>();
-  /** The unanswered requests. */
-  readonly #pending = new Set<{ readonly text: string }>();
   readonly #cluster: Cluster;
   readonly #table: TableClient;
   #isLeaving = false;
@@ -72,7 +67,7 @@ export class ServerProcess {
   unanswered(): string | undefined {
     const isReady = this.isServing && ['standby', 'active'].includes(this.server?.role ?? '');
     return isReady && this.hasStarted
-      ? this.#pending.values().next().value?.text
+      ? this.application?.unanswered()
       : `the restart of ${this.name}`;
   }
 
@@ -90,65 +85,6 @@ export class ServerProcess {
     });
   }
 
-  call(account: Address, event: BankEvent, timeoutMs: number): void {
-    const { sim, checker } = this.#cluster;
-    const { caller } = this.#application;
-    const isAsk = event.type !== 'transfer' || event.wantsReply;
-    const body = encodeMessage(isAsk ? 'event' : 'awaited', event, {
-      isStrict: false,
-      mayCreate: true,
-      headerBytes: headerBytesOf(undefined),
-    });
-    const { to, payload } = outgoing(NAMES, { from: APPLICATION, to: account }, body);
-    const request = { text: `the ${event.type} ${event.id} of ${this.name}` };
-    const onAnswer = checker.onRequest(event.type === 'referral' ? 'bank' : account);
-    const reject = (): void => {
-      this.#pending.delete(request);
-      this.main.gather(() => caller.end(to, number));
-    };
-    const resolve = (envelope: Envelope): void => {
-      const reply = decodeMessage(envelope.payload);
-      reject();
-      if (reply?.kind === 'refused') {
-        // A small limit of the backlog causes the refusals with the reason `full`.
-        const { reason, error } = reply.event as Refusal;
-        if (reason !== 'full')
-          sim.violate('system.S51', `${request.text} failed: ${error.message}`);
-        return;
-      }
-      if (event.type === 'transfer') checker.onAcknowledged(account, event.id);
-      if (isAsk) onAnswer(reply?.event as Statement);
-    };
-    const call = {
-      driver: to,
-      to,
-      payload: payload as Uint8Array,
-      key: undefined,
-      signal: undefined,
-    };
-    this.#pending.add(request);
-    const number = caller.start({ ...call, timeoutMs }, { resolve, reject });
-  }
-
-  read(account: Address): void {
-    const request = { text: `a read of '${account}' on ${this.name}` };
-    const onAnswer = this.#cluster.checker.onRequest(account);
-    const { link } = this.server as ClusterServer;
-    this.#pending.add(request);
-    const cancel = link.ask(
-      driverOf(NAMES, account),
-      { type: 'read', name: account },
-      {
-        answer: (answer) => {
-          this.#pending.delete(request);
-          cancel();
-          onAnswer(statementOf(accountIn((answer as { state?: Uint8Array }).state)));
-        },
-        fail: () => {},
-      },
-    );
-  }
-
   backup(): void {
     this.#table.readRows(null, this.#cluster.checker.onBackup());
   }
@@ -157,10 +93,10 @@ export class ServerProcess {
     const { name, main: loop } = this;
     const slot = registered.slots.indexOf(name);
     const link = () => (this.server as ClusterServer).link;
-    this.#application = new RemoteApplication({ definition: BANK, loop, slot, link });
+    this.application = new BankApplication({ ...this.#cluster, name, loop, slot, link });
     const identity = { name, version: this.version, registered };
     const ports = this.#ports();
-    this.server = new ClusterServer(identity, ports, this.#application);
+    this.server = new ClusterServer(identity, ports, this.application);
     awaitStart(this.#cluster, this, earlier, new StartRule(this.server, ports));
   }
 
@@ -184,6 +120,9 @@ export class ServerProcess {
           });
         });
       },
+      toCaller: (connection, frame) =>
+        this.#cluster.connections.get(connection)?.arrive(this, frame),
+      callerTtlMs: CALLER_TTL_MS,
       servers: () => this.#cluster.servers.map((name) => ({ name })),
       isConnected,
       leader: () => this.leader,

@@ -227,5 +227,5 @@ test('options that do not fit a cluster are refused', async (t) => {
   await t.rejects(start({ join: servers, dataDir: undefined }), /needs a dataDir/);
   await t.rejects(start({ join: servers, fsync: false }), /fsync must be on/);
   await t.rejects(start({ join: 'a,b' }), /a list of addresses/);
-  await t.rejects(start({ peerPort: 1 }), /'peerPort' needs join/);
+  await t.rejects(start({ replicas: 3 }), /'replicas' needs join/);
 });

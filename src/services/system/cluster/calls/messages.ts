@@ -1,5 +1,5 @@
 /**
- * The messages of a session, in which a server passes its application's calls and reads to the
+ * The messages of a session, in which a server or a remote caller passes its calls and reads to the
  * active server. A batch of them has one byte for each message's form, and then:
  *
  *     CALL or REPLY   correlation | name of the driver | payload
@@ -35,9 +35,24 @@ export type HealthReport = Record<
   Omit<ActorHealth, 'lastError'> & { readonly lastError: Failure | undefined }
 >;
 
+/** The answer to `hello`. */
+export interface Admission {
+  readonly type: 'admitted';
+  /** It differs from the id in the `hello` if that one has expired. */
+  readonly caller: number;
+  /** See `outline.ts`. */
+  readonly outline: string;
+  /** Undefined on a single server. */
+  readonly active: { readonly server: string; readonly version: string } | undefined;
+}
+
 export type ToActive =
-  /** The first message. */
+  /** The first message of a server. */
   | { readonly type: 'open'; readonly slot: number }
+  /** The first message of a remote caller, with its id, or 0. It then waits for its `Admission`. */
+  | { readonly type: 'hello'; readonly caller: number }
+  /** A remote caller closes, and gives up its id. */
+  | { readonly type: 'leave' }
   | Carried<'call'>
   | {
       readonly type: 'question';
@@ -51,6 +66,9 @@ export type ToActive =
   | { readonly type: 'paused' };
 
 export type FromActive =
+  | Admission
+  /** The other answer to `hello`. */
+  | { readonly type: 'refused'; readonly error: Failure }
   | Carried<'reply'>
   | { readonly type: 'answer'; readonly id: number; readonly answer: Answer }
   /** Ends a command, or a question that has failed. */

@@ -1,6 +1,5 @@
-/** The application's calls on a server of a cluster. They all go through its `ActiveLink`. */
+/** The calls of a remote caller, or of the application on a server of a cluster, through a link. */
 import type { Address, Outgoing } from '../../../../../actors/ports.js';
-import { assert } from '../../../../../machines/assert.js';
 import { Endpoint } from '../../../../runtime/host/endpoint.js';
 import { failureError } from '../../../../runtime/host/failure.js';
 import type { EventLoop, Timer } from '../../../../runtime/support/event-loop.js';
@@ -10,21 +9,25 @@ import { APPLICATION } from '../../messaging/addresses.js';
 import { CALLERS_PER_SLOT, CORRELATIONS_PER_SLOT } from '../../messaging/call-header.js';
 import { driverSpecsOf } from '../driver-specs.js';
 import { randomId } from '../table/client.js';
-import type { ActiveLink, LinkListener } from './active-link.js';
 import type { Carried } from './messages.js';
+import type { LinkListener, SessionLink } from './session-link.js';
+
+const EXPIRED =
+  'this caller was out of touch with the system for so long that its identity expired';
 
 export interface RemoteParts {
   readonly definition: SystemDefinition;
   readonly loop: EventLoop;
+  /** 0 for a remote caller, which gets its id through `identify`. */
   readonly slot: number;
-  link(): ActiveLink;
+  link(): SessionLink;
 }
 
 export class RemoteApplication implements LinkListener {
   readonly caller: Caller;
   readonly endpoint: Endpoint;
   /** The named actors and the partitions. */
-  readonly drivers: ReadonlyMap<Address, SystemActor>;
+  readonly drivers: Map<Address, SystemActor>;
   readonly #parts: RemoteParts;
   /** The calls to drivers without `persist` that no session has taken. They are sent only once. */
   #unsent: Carried<'call'>[] = [];
@@ -33,7 +36,6 @@ export class RemoteApplication implements LinkListener {
 
   constructor(parts: RemoteParts) {
     const { definition, loop, slot } = parts;
-    assert(slot > 0, 'a server has a slot before it makes calls');
     this.#parts = parts;
     this.drivers = driverSpecsOf(definition);
     // The random part keeps a reply to an earlier process from answering a call of this one.
@@ -50,6 +52,12 @@ export class RemoteApplication implements LinkListener {
     });
     const id = slot * CALLERS_PER_SLOT + (randomId(loop) % CALLERS_PER_SLOT);
     this.caller = new Caller(this.endpoint, id);
+  }
+
+  /** See `CallerListener.onAdmitted`. */
+  identify(id: number, expiredUpTo: number): void {
+    this.caller.id = id;
+    if (expiredUpTo > 0) this.endpoint.failUpTo(expiredUpTo - this.#offset, EXPIRED);
   }
 
   onSession(): void {

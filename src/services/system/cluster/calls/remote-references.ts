@@ -12,8 +12,8 @@ import { threadNames } from '../../messaging/addresses.js';
 import { type ActorState, readRecord, stateOf } from '../../storage/records.js';
 import type { Question } from '../../threads/feed.js';
 import type { Cancel } from '../table/client.js';
-import type { ActiveLink } from './active-link.js';
 import type { RemoteApplication, RemoteParts } from './remote-application.js';
+import type { SessionLink } from './session-link.js';
 
 export function remoteReferences(
   { endpoint, caller, drivers }: RemoteApplication,
@@ -27,11 +27,11 @@ export function remoteReferences(
   return new References(endpoint, threadNames(definition, ''), called, { caller, ...options });
 }
 
-class RemoteReader extends SnapshotReader {
+export class RemoteReader extends SnapshotReader {
   readonly #driver: Address;
-  readonly #link: () => ActiveLink;
+  readonly #link: () => SessionLink;
 
-  constructor(machine: AnyStateMachine, driver: Address, link: () => ActiveLink) {
+  constructor(machine: AnyStateMachine, driver: Address, link: () => SessionLink) {
     super(machine, REAL_CLOCK);
     this.#driver = driver;
     this.#link = link;

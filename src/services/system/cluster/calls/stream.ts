@@ -1,7 +1,7 @@
 /**
- * One end of a session between two servers. It delivers each message once and in order, although a
- * broken connection loses frames. The messages of one turn of the event loop are a batch, which is
- * cut into numbered frames:
+ * One end of a session with the active server. It delivers each message once and in order, although
+ * a broken connection loses frames. The messages of one turn of the event loop are a batch, which
+ * is cut into numbered frames:
  *
  *     direction | session | flags | number of this frame | number of frames received | bytes
  *
@@ -14,8 +14,20 @@ import { limit } from '../../../../../machines/limits.js';
 import type { EventLoop } from '../../../../runtime/support/event-loop.js';
 import { decodeBatch, encodeBatch, type FromActive, type ToActive } from './messages.js';
 
-/** The first byte of all traffic between the servers of a system. */
-export const TRAFFIC = { status: 0, toActive: 1, fromActive: 2 } as const;
+/**
+ * The first byte of all traffic between the servers of a system. After `fromCaller` and `toCaller`
+ * come the number of a remote caller's connection, and a frame that a standby forwards.
+ */
+export const TRAFFIC = {
+  status: 0,
+  toActive: 1,
+  fromActive: 2,
+  fromCaller: 3,
+  toCaller: 4,
+} as const;
+
+/** A session ends after this silence. The caller opens a new one, and repeats its requests. */
+export const SILENCE_MS_MAX = 10_000;
 
 const FRAME_BYTES_MAX = limit('system.frameBytes', 512 * 1024, [16, 256]);
 /** While this much has no acknowledgment, further frames wait. */
@@ -55,6 +67,11 @@ function frameHead(direction: number, frame: Omit<Frame, 'bytes'>): Uint8Array {
 /** Tells a caller that its session has ended. */
 export function unknownSessionFrame(session: number): Uint8Array {
   return frameHead(TRAFFIC.fromActive, { session, flags: IS_UNKNOWN, number: 0, received: 0 });
+}
+
+/** The first frame of a session is sent only once, because no receiver could ask for it again. */
+export function isFirstFrame({ number, received, bytes }: Frame): boolean {
+  return number === 0 && received === 0 && bytes.length > 0;
 }
 
 export function isUnknownSession({ flags }: Frame): boolean {
@@ -128,6 +145,12 @@ export class Stream<Out extends ToActive | FromActive, In extends ToActive | Fro
   tick(): void {
     this.#askedAt = -1;
     this.#transmit(0);
+  }
+
+  /** Makes both ends notice their lost frames now, instead of at the next tick. */
+  probe(): void {
+    this.#askedAt = -1;
+    this.#transmit(WANTS_ACK);
   }
 
   receive(frame: Frame): void {

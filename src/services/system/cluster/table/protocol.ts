@@ -60,6 +60,8 @@ export interface TableState extends TableProgress {
   readonly fatalStep: string | null;
   /** The name of the server in each slot. */
   readonly slots: readonly string[];
+  /** The ids of the remote callers; see `caller-registry.ts`. From cluster version 8. */
+  readonly callers?: readonly number[];
 }
 
 export interface ControlResult extends TableState {
@@ -99,7 +101,7 @@ export type Control =
 export type Note = Partial<
   Pick<
     TableState,
-    'version' | 'isStable' | 'isOverBudget' | 'unfinishedSteps' | 'step' | 'suspectStep'
+    'version' | 'isStable' | 'isOverBudget' | 'unfinishedSteps' | 'step' | 'suspectStep' | 'callers'
   >
 >;
 
