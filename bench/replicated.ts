@@ -1,6 +1,7 @@
 /**
  * Measures a system on three processes, with callers in each or over HTTP: its rate, compared with
  * durable statecharts on three processes, and the gap after SIGKILL of the active server.
+ * It also compares a remote caller with a caller on a standby.
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,6 +16,8 @@ import { freePorts, Sandbox, stop } from './systems/sandbox.js';
 
 const SERVER = fileURLToPath(new URL('./peers/order-server.js', import.meta.url));
 const NAMES = { system: 'replicated actors', durable: 'durable statecharts' } as const;
+const ONE_CALLER = { standby: 'caller on a standby', remote: 'remote caller' } as const;
+const IN_FLIGHT = 64;
 const SERVERS = ['a', 'b', 'c'];
 const CALLERS_PER_SERVER = 85;
 /** The systems take turns, so that a change in the machine's speed affects both. */
@@ -26,13 +29,13 @@ const LOAD_MS = 2_000;
 const caseOf = (count: number): string => `${count.toLocaleString('en-US')} members`;
 
 class Cluster {
-  readonly kind: OrderServerSetup['kind'];
+  readonly kind: keyof typeof NAMES;
   readonly #sandbox: Sandbox;
   readonly #setups: readonly OrderServerSetup[];
   readonly #children: ChildProcess[];
   count = 0;
 
-  static async start(sandbox: Sandbox, kind: OrderServerSetup['kind']): Promise<Cluster> {
+  static async start(sandbox: Sandbox, kind: Cluster['kind']): Promise<Cluster> {
     const ports = await freePorts(SERVERS.length);
     const join = ports.map((port) => `127.0.0.1:${port}`);
     const setups = SERVERS.map((name, at) => {
@@ -77,6 +80,16 @@ class Cluster {
     const seconds = (performance.now() - startMs) / 1000;
     const reports = await this.#askAll({ type: 'status' });
     return { calls, cpuSeconds: Math.max(...reports.map((it) => it.cpuSeconds)), seconds };
+  }
+
+  /** Returns a standby, and a new process that calls the system through that standby. */
+  async callers(): Promise<Record<keyof typeof ONE_CALLER, ChildProcess>> {
+    const at = (await this.#askAll({ type: 'status' })).findIndex((it) => !it.isActive);
+    const { options, callers } = this.#setups[at] as OrderServerSetup;
+    const join = options.join.slice(at, at + 1);
+    const remote = this.#spawn({ kind: 'remote', options: { ...options, join }, callers });
+    await ask(remote, { type: 'status' });
+    return { standby: this.#children[at] as ChildProcess, remote };
   }
 
   /** Kills the active server under load, and starts it again. Returns the longer gap of the two. */
@@ -171,6 +184,31 @@ async function measureRates(clusters: readonly Cluster[], context: RunContext): 
   });
 }
 
+async function measureCallers(cluster: Cluster, context: RunContext): Promise<Row[]> {
+  const ms = (1000 * context.option('duration')) / (4 * (WARM_UP_ROUNDS + ROUNDS));
+  const callers = await cluster.callers();
+  const samples = { standby: [] as number[], remote: [] as number[] };
+  const kinds = ['standby', 'remote'] as const;
+  for (let round = 1 - WARM_UP_ROUNDS; round <= ROUNDS; round++) {
+    context.progress(round < 1 ? 'remote caller, warm-up' : `remote caller, round ${round}`);
+    for (const kind of kinds) {
+      const startMs = performance.now();
+      const seed = context.seed + WARM_UP_ROUNDS + round;
+      await ask(callers[kind], { type: 'start', count: cluster.count, seed, callers: IN_FLIGHT });
+      await sleep(ms);
+      const { calls } = await ask(callers[kind], { type: 'stop' });
+      if (round >= 1) samples[kind].push((1000 * calls) / (performance.now() - startMs));
+    }
+  }
+  await stop(callers.remote, 'SIGKILL');
+  return kinds.map((kind) => ({
+    name: ONE_CALLER[kind],
+    unit: 'calls/s',
+    value: summarise(samples[kind]).median,
+    samples: samples[kind],
+  }));
+}
+
 async function measureGaps(cluster: Cluster, context: RunContext): Promise<Row[]> {
   const samples: number[] = [];
   while (samples.length < context.option('kills')) {
@@ -209,13 +247,18 @@ export const replicatedBenchmark: Benchmark = {
       better: { 'calls/s': 'higher', 'calls/CPU s': 'higher', µs: 'lower' },
     },
   ],
-  comparisons: [{ of: `${NAMES.system}, CPU`, to: `${NAMES.durable}, CPU`, atLeast: 1.1 }],
+  comparisons: [
+    { of: `${NAMES.system}, CPU`, to: `${NAMES.durable}, CPU`, atLeast: 1.1 },
+    { of: ONE_CALLER.remote, to: ONE_CALLER.standby, atLeast: 0.6 },
+  ],
   notes: () => [
     `Each server has ${CALLERS_PER_SERVER} callers, and every second call changes its member. ` +
       'CPU time is that of all three processes. A gap is the longest time in which a surviving ' +
       'server has completed no call.',
     `Over HTTP, ${HTTP_CONNECTIONS} connections make one call at a time, each with an ` +
       'idempotency key. "busiest CPU" is the CPU time per call of the busiest server.',
+    `The caller on a standby and the remote caller take turns, each with ${IN_FLIGHT} calls in ` +
+      'flight. The remote caller is a fourth process, whose calls that standby forwards.',
   ],
   run: (context) => {
     return Sandbox.run(context.signal, async (sandbox) => {
@@ -230,9 +273,10 @@ export const replicatedBenchmark: Benchmark = {
       const rates = await measureRates(clusters, context);
       rates.push(...(await measureHttp(clusters, context)));
       await durable.close();
+      const callers = await measureCallers(system, context);
       const smallGaps = await measureGaps(system, context);
       await system.growTo(large);
-      return [...rates, ...smallGaps, ...(await measureGaps(system, context))];
+      return [...rates, ...callers, ...smallGaps, ...(await measureGaps(system, context))];
     });
   },
 };

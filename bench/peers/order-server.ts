@@ -2,19 +2,20 @@
  * One of three servers in the benchmark `replicated`, with its own callers and an HTTP port for
  * `POST /NUMBER/TYPE`. It runs the orders of
  * `families-system.ts` as a system or as durable statecharts, and obeys messages from its parent.
+ * The kind `remote` is no server, but a remote caller of the system.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { startDurable } from '../../src/entry/durable.js';
 import { stream } from '../../src/runtime/random/prng.js';
-import { startSystem } from '../../src/services/system/index.js';
+import { connectSystem, startSystem } from '../../src/services/system/index.js';
 import type orders from '../families-system.js';
 import { order } from '../families-system.js';
 import { drive } from './numbered-operations.js';
 
 export interface OrderServerSetup {
-  readonly kind: 'system' | 'durable';
+  readonly kind: 'system' | 'durable' | 'remote';
   readonly options: { dataDir: string; join: string[]; peerPort: number; name: string };
   readonly callers: number;
 }
@@ -23,7 +24,12 @@ export type OrderCommand =
   /** Creates the orders from `from` up to `to`. */
   | { readonly type: 'create'; readonly from: number; readonly to: number }
   /** Calls random orders until `stop`. Every second call changes its order. */
-  | { readonly type: 'start'; readonly count: number; readonly seed: number }
+  | {
+      readonly type: 'start';
+      readonly count: number;
+      readonly seed: number;
+      readonly callers?: number;
+    }
   /** `reset` starts the count of CPU time again, for a load over HTTP. */
   | { readonly type: 'stop' | 'status' | 'reset' };
 
@@ -59,7 +65,9 @@ async function start() {
     };
   }
   const module = new URL('../families-system.js', import.meta.url);
-  const system = await startSystem<typeof orders>({ module, ...options, onEvent: () => {} });
+  const system = await (kind === 'remote'
+    ? connectSystem<typeof orders>({ servers: options.join })
+    : startSystem<typeof orders>({ module, ...options, onEvent: () => {} }));
   const send = (key: string, type: 'add' | 'check', call: CallOptions = LONG) => {
     return system.families.order.get(key).send({ type }, call);
   };
@@ -97,7 +105,7 @@ async function obey(command: OrderCommand): Promise<OrderReport> {
       load.calls++;
       lastMs = nowMs;
     };
-    load.ended = drive(callers, () => load.isOn, call).then(() => {});
+    load.ended = drive(command.callers ?? callers, () => load.isOn, call).then(() => {});
   } else if (command.type === 'stop') {
     load.isOn = false;
     await load.ended;
