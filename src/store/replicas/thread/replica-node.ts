@@ -66,11 +66,10 @@ export interface ReplicaParts {
 let hasRehearsed = false;
 
 /** Only a cluster with the default timeouts detects silence, and fails over in milliseconds. */
-function rehearseOnce({ thread, input }: PortContext): void {
-  const { options } = input as RsmSpawnInput;
-  if (hasRehearsed || thread === undefined || !options.silenceMicros) return;
+function rehearseOnce({ thread }: PortContext, input: RsmSpawnInput): void {
+  if (hasRehearsed || thread === undefined || !input.options.silenceMicros) return;
   hasRehearsed = true;
-  rehearseFailovers(input as RsmSpawnInput);
+  rehearseFailovers(input);
 }
 
 /** The binding of a replica. Each incarnation gets a new state machine. */
@@ -87,7 +86,7 @@ export function workingReplicaBinding(
   return {
     definition: rsmActor,
     ports: (context: PortContext) => {
-      rehearseOnce(context);
+      rehearseOnce(context, input as RsmSpawnInput);
       const archive = entriesIn(context.thread?.archive);
       const log = new LogCache({ archive, recentBytes, isReused: true });
       if (archive === undefined) log.retainedBytesMax = logMemoryBytes;
