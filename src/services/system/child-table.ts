@@ -17,6 +17,9 @@ export const ROOT = 0;
 /** The type of a message for a child of its receiver. It has the fields `to` and `event`. */
 export const FOR_CHILD = 'conclave.child';
 
+/** The event of the timer that starts the children which a deploy has added. */
+export const START_CHILDREN = 'conclave.startChildren';
+
 const TABLE = Symbol('children');
 const DESTINATION = Symbol('destination');
 
@@ -28,6 +31,8 @@ export interface ChildRef extends Peer {
   /** The child's key in the table. */
   readonly $child: number;
   readonly id: string;
+  /** The ids that deploys have replaced. A message may still have a reference with one of them. */
+  readonly $formerIds?: readonly string[];
 }
 
 export interface Child {
@@ -45,14 +50,22 @@ export interface Child {
   readonly systemId: string | undefined;
   /** Whether the parent gets each snapshot, for `onSnapshot` or `syncSnapshot`. */
   readonly isSynced: boolean;
-  /** No child is `new` between steps. A stopped child stays while some data refers to it. */
+  /**
+   * Between steps, only a child that a deploy has added is `new`. It counts as a job until its
+   * start. A stopped child stays while some data refers to it.
+   */
   readonly phase: 'new' | 'running' | 'stopped';
   readonly snapshot: Snapshot;
   /** The `version` of the machine that has created the state. */
   readonly version: string | undefined;
   /** See `initial-fields.ts`. */
   readonly fields: string | undefined;
+  /** The input of a running machine or reducer with `persist`. See `member-input.ts`. */
+  readonly input?: Uint8Array | undefined;
 }
+
+/** The change to a child that stops. */
+export const STOPPED = { phase: 'stopped', systemId: undefined, input: undefined } as const;
 
 export interface ChildTable {
   /** A parent comes before its children. */
@@ -130,6 +143,11 @@ export function destinationOf(input: AnyEventObject): Destination | undefined {
   const known = (input as { readonly [DESTINATION]?: Destination })[DESTINATION];
   if (known !== undefined || input.type !== FOR_CHILD || !isChildRef(input['to'])) return known;
   return { to: input['to'], event: withSenderOf(input, { ...input['event'] }) };
+}
+
+/** The type of the event that the root or a child gets with this message. */
+export function innerTypeOf(message: AnyEventObject): string {
+  return String((destinationOf(message)?.event ?? message).type);
 }
 
 /** Both events share one sender, so `hideSender` applies to both. */

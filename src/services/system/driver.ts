@@ -3,6 +3,7 @@
  * of the actor loop into calls of its `MachineInstance`s, and writes their records once per batch.
  * Threads and the simulator run this same code, each with its own `MachineHost`.
  */
+
 import type { AnyActorDefinition, Driver, StepListener } from '../../../actors/define-actor.js';
 import { Fifo } from '../../../actors/fifo.js';
 import type {
@@ -20,6 +21,7 @@ import { ConclaveError } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
 import { BACKLOG_TIMER, Backpressure } from './backpressure.js';
 import { type CallDriver, Calls, CLEANUP_TIMER } from './calls/calls.js';
+import { innerTypeOf } from './child-table.js';
 import type { SystemActor } from './define.js';
 import { DelayedPromises } from './delayed-promises.js';
 import { FatalWork } from './fatal-work.js';
@@ -332,7 +334,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     const ownKey = message.to === this.context.name ? splitKeyAddress(to) : undefined;
     if (ownKey !== undefined) this.#calls.onKeyReply(ownKey.tag, from, payload);
     else if (message.rpc === 'reply') this.#calls.reply(message);
-    else if (!this.links?.send(message, event.type)) this.#sendWhenStored(message);
+    else if (!this.links?.send(message, event)) this.#sendWhenStored(message);
   }
 
   prepare(from: Address, effects: readonly Effect[]): void {
@@ -463,9 +465,10 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   #passKept(message: KeptMessage, { mayCreate }: { mayCreate: boolean }): Rejection | undefined {
     const { to, flags } = message;
     const delivery = linkedDeliveryOf(message, { flags, mayCreate });
-    const type = delivery?.event.type ?? '';
-    const isOutdated = flags & EXPECTED && !this.host.links?.drivers.get(to)?.handles(type);
+    const event = delivery?.event ?? { type: '' };
+    const isOutdated = flags & EXPECTED && !this.host.links?.drivers.get(to)?.handles(event);
     if (delivery === undefined || (isOutdated && !splitKeyAddress(delivery.to))) {
+      const type = innerTypeOf(event);
       const problem = `since a deploy, no state of '${delivery?.to ?? to}' handles '${type}'`;
       const remedy = 'deploy a transition for it and retry the message, or discard it';
       return {

@@ -1,6 +1,7 @@
 /** Loads the states that an earlier module has stored, as `startSystem` does after a deploy. */
+import type { AnyStateMachine, StateValue } from 'xstate';
 import type { Address } from '../../../actors/ports.js';
-import { nodesOf } from '../../runtime/xstate/internals.js';
+import { isMachine, nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
 import { UNCLAIMED } from '../../services/system/deploys/migration.js';
@@ -10,7 +11,9 @@ import {
   StateLoader,
 } from '../../services/system/deploys/state-loader.js';
 import { loadMembers, type StoredMembers } from '../../services/system/families/stored-members.js';
+import { logicsOf } from '../../services/system/logics.js';
 import { readRecord } from '../../services/system/storage/records.js';
+import { childRecordsOf } from '../../services/system/storage/tree-records.js';
 import { EPOCH_MS, type WithGlobals } from './clock.js';
 import { isFamily, specsOf } from './families.js';
 import { ID_OWNERS } from './random-ids.js';
@@ -40,10 +43,18 @@ export class DeployLoader {
         run.violate('deploy', message);
         continue;
       }
-      for (const { path, type } of nodesOf(machine).values()) {
-        if (type !== 'atomic' && type !== 'final') continue;
-        if (path.length > 0) run.coverage.expect('deployedFrom', `${path.join('.')} (${name})`);
+      this.#expectStates(name, machine, ['atomic', 'final']);
+      // A child in a final state has stopped, so a deploy does not check it.
+      for (const { logic, src } of logicsOf(machine)) {
+        if (isMachine(logic)) this.#expectStates(`${name}/${src}`, logic, ['atomic']);
       }
+    }
+  }
+
+  #expectStates(name: string, machine: AnyStateMachine, types: readonly string[]): void {
+    for (const { path, type } of nodesOf(machine).values()) {
+      if (!types.includes(type) || path.length === 0) continue;
+      this.#run.coverage.expect('deployedFrom', `${path.join('.')} (${name})`);
     }
   }
 
@@ -93,8 +104,16 @@ export class DeployLoader {
   #noteStates(name: string, records: readonly Uint8Array[]): void {
     if (this.#seen.has(name)) return;
     this.#seen.add(name);
-    for (const leaf of records.flatMap((it) => leavesOf(readRecord(it).value))) {
-      this.#run.coverage.note('deployedFrom', `${leaf} (${name})`);
+    const { coverage, system } = this.#run;
+    const { machine } = specsOf(system).get(name) as SystemActor;
+    const note = (owner: string, value: StateValue): void => {
+      for (const leaf of leavesOf(value)) coverage.note('deployedFrom', `${leaf} (${owner})`);
+    };
+    for (const { value, tree } of records.map(readRecord)) {
+      note(name, value);
+      for (const { src, phase, state } of tree ? childRecordsOf(tree, machine) : []) {
+        if (phase === 'running' && 'value' in state) note(`${name}/${src}`, state.value);
+      }
     }
   }
 }

@@ -12,7 +12,9 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { innerTypeOf } from '../../services/system/child-table.js';
 import type { SystemDefinition } from '../../services/system/define.js';
+import { eventTestOf } from '../../services/system/links/link-host.js';
 import { outgoing, type SystemNames } from '../../services/system/messaging/addresses.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messaging/messages.js';
 import type { Effect } from '../../services/system/stepping/stepper.js';
@@ -21,7 +23,6 @@ import type { MessageKeeper } from '../sim/wire.js';
 import { actorOf, endsOf, simulatedNames, specsOf } from './families.js';
 import { QueueEnd, type Queues } from './queue-end.js';
 import type { SystemRun } from './system-run.js';
-import { eventsOf, takes } from './vocabulary.js';
 import { messageText } from './words.js';
 
 /** A queue that has stalled resumes after the latency of one message. */
@@ -147,10 +148,10 @@ export class ReliableQueues implements Queues, MessageKeeper {
     const { system: earlier } = this.#messages.get(envelope) as QueuedMessage;
     const { system, coverage } = this.#run;
     if (earlier === system) return true;
-    const { type } = (decodeMessage(envelope.payload) as SystemMessage).event;
+    const { event } = decodeMessage(envelope.payload) as SystemMessage;
     const { to } = envelope;
-    if (!handles(earlier, to, type) || handles(system, to, type)) return true;
-    const reason = `the new machine of '${to}' does not handle '${type}'`;
+    if (!handles(earlier, to, event) || handles(system, to, event)) return true;
+    const reason = `the new machine of '${to}' does not handle '${innerTypeOf(event)}'`;
     coverage.note('deployWarning', `a pending message became a dead letter, because ${reason}`);
     this.#addDeadLetter(envelope, reason);
     return false;
@@ -233,8 +234,8 @@ function keyOfQueue(envelope: Envelope): string {
   return `${from}\n${to}`;
 }
 
-/** Whether any state of the machine of an actor or a family has a transition for the type. */
-function handles(system: SystemDefinition, name: Address, type: string): boolean {
+/** Whether any state of the machine of an actor or a family has a transition for the event. */
+function handles(system: SystemDefinition, name: Address, event: AnyEventObject): boolean {
   const spec = specsOf(system).get(name);
-  return spec !== undefined && eventsOf(spec.machine).some((key) => takes(key, type));
+  return spec !== undefined && eventTestOf(spec.machine)(event);
 }

@@ -1,5 +1,7 @@
 /** Children on real threads. */
 import { test } from 'tap';
+import { checkDeploy } from '../../../src/services/system/index.js';
+import { conclaveHere } from '../../tools/cli/in-process.js';
 import { FOREVER, starterOf } from './module-project.js';
 
 const SHOP = `
@@ -62,4 +64,48 @@ test('children: the children of a member get replies, restart, and obey concurre
   t.match(items, [{ context: { others: 0 } }, { context: { others: 0 } }]);
   t.not(items[0].context.key, items[1].context.key);
   t.match((await order.inspect(FOREVER)).children, [{ path: ['x:1'] }, { path: ['x:2'] }]);
+});
+
+/** The new module renames the child's state, and invokes a second child. */
+const editable = (state: string, invokes: string[], migrate = 'undefined') => `
+import { sendParent, setup } from 'xstate';
+const states = { ${state}: { entry: sendParent({ type: 'started' }) } };
+const item = createMachine({ initial: '${state}', states });
+const order = setup({ actors: { item } }).createMachine({
+  context: { started: 0 },
+  invoke: ${JSON.stringify(invokes.map((id) => ({ id, src: 'item' })))},
+  on: { started: { actions: assign({ started: ({ context }) => context.started + 1 }) }, look: {} },
+});
+export default defineSystem({
+  families: { order: { machine: order, persist: true, migrate: ${migrate} } },
+  requests: { order: { keys: ['A'], events: ['look'] } },
+  eventually: (_, { families }) =>
+    [...families.order.values()].every((it) => it.context.started === ${invokes.length}),
+});`;
+const MIGRATE = `({ src, value, context }) =>
+  src === 'item' ? { value: 'open', context } : { value, context, inputs: { milk: null } }`;
+
+test('children: the start, checkDeploy and sim --from agree about an edited child', async (t) => {
+  const start = starterOf(t, {
+    old: editable('waiting', ['tea']),
+    broken: editable('open', ['tea']),
+    fixed: editable('open', ['tea', 'milk'], MIGRATE),
+  });
+  const { pathOf } = start;
+  const backup = `${pathOf('old')}.backup`;
+  const first = await start('old');
+  await first.families.order.get('A').send({ type: 'look' }, FOREVER);
+  await first.backup(backup);
+  await first.close();
+  const check = (name: string) => checkDeploy({ module: pathOf(name), backup });
+  const sim = (name: string) =>
+    conclaveHere(['sim', pathOf(name), '--from', pathOf('old'), '--seeds', '1..10']);
+  const message = /in its child 'tea', the state 'waiting' was removed/;
+  t.match(await check('broken'), { broken: 1, examples: [{ message }] });
+  t.match(await sim('broken'), { code: 1, stdout: /child\s+'tea'/ });
+  await t.rejects(start('broken'), { message });
+  t.match(await check('fixed'), { broken: 0, upgraded: 1 });
+  t.match(await sim('fixed'), { code: 0, stderr: /^$/, stdout: /waiting \(order\/item\)/ });
+  const { context, children } = await (await start('fixed')).families.order.get('A').getSnapshot();
+  t.same([context.started, children.tea.getSnapshot().value], [2, 'open']);
 });

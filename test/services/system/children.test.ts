@@ -4,7 +4,6 @@ import { setImmediate } from 'node:timers/promises';
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { inspectionOf } from '../../../src/services/system/application/inspection.js';
-import { StateLoader } from '../../../src/services/system/deploys/state-loader.js';
 import {
   defineSystem,
   idempotencyKeyOf,
@@ -82,6 +81,25 @@ test("children: a child's promise keeps its key across restarts and retries", as
   host.receive({ type: 'timer', timer: [...host.timers.keys()][0] as string }).settle();
   t.equal((await settled(host)).snapshot.value, 'done');
   t.same(keys, [keys[0], keys[0], keys[0]]);
+});
+
+test("children: timeoutMs ends each attempt of a child's promise, also after a restart", async (t) => {
+  const signals: AbortSignal[] = [];
+  const charge = x.fromPromise(({ signal }: any) => new Promise(() => signals.push(signal)));
+  const machine = orderOf(charge, { onError: 'paid' });
+  const spec = { retries: { charge: { maxAttempts: 2, timeoutMs: 100, backoff: () => 5 } } };
+  const fire = (host: TestHost): number[] => {
+    const [timer, ...others] = host.timers;
+    host.receive({ type: 'timer', timer: timer?.[0] as string }).settle();
+    return [timer?.[1] as number, others.length];
+  };
+  const first = start(machine, spec);
+  t.same([fire(first), signals.map((it) => it.aborted)], [[100_000, 0], [true]]);
+  t.same(fire(first), [5000, 0]);
+  const second = start(machine, spec, first);
+  t.same([childOf(second.snapshot, 'payment').value, signals.length], ['charging', 3]);
+  t.same(fire(second), [100_000, 0]);
+  t.same([second.snapshot.value, second.timers.size], ['done', 0]);
 });
 
 test('children: two children with the same invoke have separate attempts', async (t) => {
@@ -300,25 +318,4 @@ test('children: inspect lists the children, and says who has each timer and invo
     timers: [{ path: ['a'], delayMs: 50 }],
     invokes: [{ path: ['a', 'job'], id: 'job' }],
   });
-});
-
-test('children: a deploy keeps the children, or refuses the stored state', async (t) => {
-  const childWith = (state: string) =>
-    x.createMachine({ initial: state, states: { [state]: { after: { 50: {} } } } });
-  const parentOf = (child: unknown, more?: object) =>
-    machineOf({ child }, { invoke: { id: 'a', src: 'child' }, ...more });
-  const load = (from: any, spec: any): any => {
-    const loader = new StateLoader({ persist: true, ...spec }, { isDeploy: true, unixMs: () => 0 });
-    return loader.load('me', recordOf(start(from)));
-  };
-  const first = parentOf(childWith('one'));
-  const { state } = load(first, { machine: parentOf(childWith('one'), { context: { n: 1 } }) });
-  t.same([state.snapshot.context, childOf(state.snapshot, 'a').value], [{ n: 1 }, 'one']);
-  t.equal(state.timers.length, 1);
-  t.match(
-    load(first, { machine: parentOf(childWith('two')) }).problem,
-    /child 'a', the state 'one'/,
-  );
-  t.match(load(first, { machine: parentOf(never) }).problem, /the logic 'child' was removed/);
-  t.match(load(parentOf(never), { machine: first }).problem, /'a' is a child machine/);
 });

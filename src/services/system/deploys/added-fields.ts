@@ -1,13 +1,30 @@
 /** Compares a stored context with the initial context of edited code, and fills in new fields. */
-import { copyData } from '../../../../actors/copy-data.js';
-import type { SystemActor } from '../define.js';
+import type { AnyActorLogic, AnyStateMachine } from 'xstate';
+import type { Address } from '../../../../actors/ports.js';
+import { defineHidden } from '../child-table.js';
+import { peer, peerData } from '../messaging/peers.js';
+import type { SpawnOptions } from '../stepping/new-children.js';
 import { fieldsInList, hasFields, listOfFields } from '../storage/initial-fields.js';
-import { decodeInput } from '../storage/member-input.js';
 import type { ActorRecord } from '../storage/records.js';
+
+export const SYSTEM = { get: peer };
+
+/** The arguments of a `context` function. They are computed only if the machine has one. */
+interface ContextSource {
+  input(): unknown;
+  self(): object;
+}
+
+/** Stands for `self` in the functions that only compute a value, such as `keyOf(self)`. */
+export function selfOf(name: Address, server: string): object {
+  return defineHidden(peerData(name + server), { id: name, sessionId: name, system: SYSTEM });
+}
 
 export class FieldEdit {
   /** The list for the new record. */
   readonly fields: string | undefined;
+  /** The calls of `spawn`, by the object that stands for each result. They have started nothing. */
+  readonly spawns = new Map<object, SpawnOptions>();
   readonly #initial: Record<string, unknown>;
   readonly #isUnchanged: boolean;
   /** The initial fields of the code that wrote the record, if it lists them, and they differ. */
@@ -17,15 +34,21 @@ export class FieldEdit {
    * Calls the machine's `context`. If that throws, the edit counts as empty: unchanged code must
    * load its records, even if it could no longer create them, as without its first `input`.
    */
-  constructor(spec: SystemActor, record: ActorRecord, self: () => object) {
+  constructor(machine: AnyStateMachine, record: ActorRecord, { input, self }: ContextSource) {
     // The given machine may be a wrapper.
-    const { context } = spec.machine.root.machine.config;
-    const input = () => (record.input ? decodeInput(record.input) : copyData(spec.input));
-    let initial: unknown;
+    const { context } = machine.root.machine.config;
+    const spawn = (src: string | AnyActorLogic, options?: SpawnOptions): object => {
+      // With `$peer`, a copy of the context shares this object.
+      const ref = { $peer: '', id: options?.id };
+      this.spawns.set(ref, { input: undefined, ...options, src });
+      return ref;
+    };
+    let initial: unknown = context;
     try {
-      initial = typeof context === 'function' ? context({ input: input(), self: self() }) : context;
+      if (typeof context === 'function') initial = context({ input: input(), self: self(), spawn });
       this.fields = listOfFields(initial);
     } catch {
+      initial = undefined;
       this.fields = record.fields;
     }
     this.#initial = hasFields(initial) ? initial : {};

@@ -26,7 +26,9 @@ import type { ActorRecord, Invoke } from '../storage/records.js';
  */
 export type SystemMigrate<M extends AnyStateMachine = AnyStateMachine> = (
   stored: StoredState & {
-    /** The inputs of the pending invokes, by id. */
+    /** For a child machine, the name of its logic in its parent's `setup`. */
+    readonly src?: string | undefined;
+    /** The inputs of the machine's pending invokes and running children, by id. */
     // biome-ignore lint/suspicious/noExplicitAny: the inputs have the types of an earlier release.
     readonly inputs: Readonly<Record<string, any>>;
   },
@@ -34,7 +36,10 @@ export type SystemMigrate<M extends AnyStateMachine = AnyStateMachine> = (
   | (NonNullable<ReturnType<Migrate<M>>> & {
       /** By id, another input for a pending invoke, or the input with which a new invoke starts. */
       readonly inputs?: Readonly<Record<string, unknown>>;
-      /** The ids of new invokes that must not start, and of removed ones whose outcomes may go. */
+      /**
+       * The ids of new invokes that must not start, of removed ones whose outcomes may go, and of
+       * children that must stop.
+       */
       readonly ended?: readonly string[];
     })
   | undefined;
@@ -55,30 +60,54 @@ export const UNCLAIMED: Misfit = {
   remedy: "To use the state, keep its name and its kind (actor or family), with 'persist: true'",
 };
 
-export interface Migration {
-  readonly machine: AnyStateMachine;
-  readonly migrate: SystemMigrate;
-  readonly record: ActorRecord;
-  readonly work: DeclaredWork;
+/** A pending invoke or a running child of one machine. */
+export interface Pending extends Invoke {
+  /** No state of the machine has invoked it. */
+  readonly isSpawned?: boolean;
+  /** It is a machine or a reducer. */
+  readonly hasState?: boolean;
+  /** An edit has removed its logic, or has turned it into another kind, such as a machine. */
+  readonly hasLostLogic?: boolean;
+}
+
+/** The stored state of a root or a child machine, with only its own timers and invokes. */
+export interface MachineState extends ActorRecord {
+  readonly invokes: readonly Pending[];
+}
+
+export interface MachineName {
   /** The key of the member, or the name of the actor. */
   readonly id: string;
+  /** The ids that lead from the root to the machine. */
+  readonly path: readonly string[];
+  readonly src?: string | undefined;
+}
+
+export interface Migration extends MachineName {
+  readonly machine: AnyStateMachine;
+  readonly migrate: SystemMigrate;
+  readonly record: MachineState;
+  readonly work: DeclaredWork;
   readonly problem: string | undefined;
 }
 
 export interface Migrated {
   readonly snapshot: AnyMachineSnapshot;
-  readonly invokes: readonly Invoke[];
+  readonly invokes: readonly Pending[];
+  /** The ids that `migrate` has listed under this name. */
+  readonly ended?: readonly string[];
 }
 
 export function migrated(migration: Migration): Migrated | Misfit {
-  const { machine, migrate, record, id, problem } = migration;
+  const { machine, migrate, record, id, path, src, problem } = migration;
   const { version, value, context } = record;
   const inputs = Object.fromEntries(record.invokes.map((it) => [it.id, it.input]));
   let result: MigrateResult | undefined;
   try {
     // The checks below need the stored value, even if `migrate` changes its argument.
     const copy = copyData(value);
-    result = migrate({ id, path: [], version, value: copy, context, problem, inputs });
+    const name = { id, path: [...path], ...(src !== undefined && { src }) };
+    result = migrate({ ...name, version, value: copy, context, problem, inputs });
   } catch (cause) {
     return { problem: `migrate threw: ${messageOf(cause)}`, remedy: 'Fix migrate', cause };
   }
@@ -96,11 +125,17 @@ export function migrated(migration: Migration): Migrated | Misfit {
     const problem = `migrate returned the state ${state}, which the machine cannot be in`;
     return { problem, remedy: 'Make it return one of the new states' };
   }
+  if (snapshot.status === 'done' && path.length > 0) {
+    const problem =
+      "migrate's result finishes the machine, and its parent's 'onDone' would not run";
+    return { problem, remedy: 'Make it return a state that is not final' };
+  }
   const state =
     snapshot.status === 'done'
       ? { snapshot, invokes: [] }
       : (unsettledStateOf(snapshot, migration) ?? withInvokes(snapshot, migration, result));
-  return 'problem' in state ? state : (droppedOutcomeOf(record, state, result) ?? state);
+  if ('problem' in state) return state;
+  return droppedOutcomeOf(record, state, result) ?? { ...state, ended: result.ended ?? [] };
 }
 
 /** A stored outcome may be the only trace of a payment, so only `ended` may drop it. */
@@ -196,22 +231,33 @@ function withInvokes(
   { record, work }: Migration,
   { inputs = {}, ended = [] }: MigrateResult,
 ): Migrated | Misfit {
-  const invokes: Invoke[] = [];
+  const inputOf = (id: string): unknown => (Object.hasOwn(inputs, id) ? inputs[id] : undefined);
+  const continued = (it: Pending): Pending => {
+    return inputOf(it.id) === undefined ? it : { ...it, input: inputOf(it.id) };
+  };
+  const invoked = record.invokes.filter((it) => !it.isSpawned);
+  const invokes = record.invokes
+    .filter((it) => it.isSpawned && !it.hasLostLogic && !ended.includes(it.id))
+    .map(continued);
   const declarations = activeStatesOf(snapshot).flatMap((it) => it.invoke);
-  const replaced = record.invokes.filter(({ id }) => {
-    return !declarations.some((it) => it.id === id && work.hasInvoke(it));
+  const unchanged = declarations.filter((declared) => {
+    const hasLostLogic = invoked.some((it) => it.id === declared.id && it.hasLostLogic);
+    return work.hasInvoke(declared) && !hasLostLogic;
+  });
+  const replaced = invoked.filter(({ id, hasState }) => {
+    return !unchanged.some((it) => it.id === id) && !(hasState && ended.includes(id));
   });
   for (const declared of declarations) {
     const { id } = declared;
-    const input = Object.hasOwn(inputs, id) ? inputs[id] : undefined;
-    if (work.hasInvoke(declared)) {
-      const pending = record.invokes.find((it) => it.id === id);
-      if (pending) invokes.push(input === undefined ? pending : { ...pending, input });
+    const input = inputOf(id);
+    const pending = invoked.find((it) => it.id === id);
+    if (unchanged.includes(declared)) {
+      if (pending) invokes.push(continued(pending));
       continue;
     }
-    // If a new invoke has the id of a stored outcome, `ended` may stand for that outcome alone.
-    const replacesOutcome = record.invokes.some((it) => it.id === id && it.outcome);
-    if (input !== undefined && (replacesOutcome || !ended.includes(id))) {
+    // `ended` may stand only for the stored outcome or the child that has had this id.
+    const replacesData = pending?.outcome !== undefined || pending?.hasState;
+    if (input !== undefined && (replacesData || !ended.includes(id))) {
       const restarted = { id, src: String(declared.src), input };
       invokes.push({ ...takeReplaced(replaced, restarted), ...restarted });
     } else if (!ended.includes(id)) {
@@ -223,13 +269,13 @@ function withInvokes(
 }
 
 /** After a rename, `ended` looks safe, but would leave the actor waiting for the pending invoke. */
-function startRemedyOf(id: string, src: string, replaced: readonly Invoke[]): string {
-  const old = replaced.find((it) => it.src === src && it.outcome === undefined)?.id;
+function startRemedyOf(id: string, src: string, replaced: readonly Pending[]): string {
+  const old = replaced.find((it) => it.src === src && it.outcome === undefined);
   const start =
     old === undefined
       ? `inputs: { '${id}': INPUT } to start it (null for no input)`
-      : `inputs: { '${id}': inputs['${old}'] ?? null } if it replaces the pending invoke ` +
-        `'${old}', whose idempotency key it then keeps`;
+      : `inputs: { '${id}': inputs['${old.id}'] ?? null } if it replaces the pending invoke ` +
+        `'${old.id}', whose ${old.hasState ? 'state' : 'idempotency key'} it then keeps`;
   return `Make it return ${start}, or ended: ['${id}'] if it must never run`;
 }
 
@@ -237,15 +283,16 @@ function startRemedyOf(id: string, src: string, replaced: readonly Invoke[]): st
  * A restarted invoke may be the same payment as a `replaced` one, and then continues with that
  * one's key and attempts. It is the one whose input `migrate` has passed on, even under another
  * name, or else one with the same logic. The name of inline logic changes with its state, so all
- * inline logic counts as the same.
+ * inline logic counts as the same. A child machine that is found in this way keeps its state.
  */
-function takeReplaced(replaced: Invoke[], { id, src, input }: Invoke): Partial<Invoke> {
+function takeReplaced(replaced: Pending[], { id, src, input }: Invoke): Partial<Pending> {
   const isInline = (name: string): boolean => name.startsWith('xstate.invoke.');
   const sameLogic = replaced.filter((it) => it.src === src || (isInline(it.src) && isInline(src)));
   const pending =
     replaced.find((it) => it.input === input && Object(input) === input) ??
     sameLogic.find((it) => it.id === id) ??
     sameLogic[0] ??
+    replaced.find((it) => it.hasState && it.id === id) ??
     replaced.find((it) => Object.is(it.input, input) && it.outcome === undefined);
   if (pending === undefined) return {};
   replaced.splice(replaced.indexOf(pending), 1);

@@ -1,5 +1,6 @@
 /** Predicts which of the messages in a backup would become dead letters after a deploy. */
 import type { Address } from '../../../../actors/ports.js';
+import { innerTypeOf } from '../child-table.js';
 import type { LocalDriver } from '../links/link-host.js';
 import { ownerOf, serverOf } from '../messaging/addresses.js';
 import { EXPECTED, type LinkMessage, messagesOf } from '../messaging/frames.js';
@@ -38,10 +39,10 @@ export class PendingMessages {
 
   #add(to: Address, { payload, flags }: LinkMessage): void {
     const driver = this.#drivers.get(to);
-    const type = decodeMessage(payload)?.event.type ?? '';
-    if (driver !== undefined && ((flags & EXPECTED) === 0 || driver.handles(type))) return;
+    const event = decodeMessage(payload)?.event ?? { type: '' };
+    if (driver !== undefined && ((flags & EXPECTED) === 0 || driver.handles(event))) return;
     const problem = driver === undefined ? 'is not in the module' : 'no longer handles them';
-    const what = `'${type}' messages go to '${ownerOf(to)}', which ${problem}`;
+    const what = `'${innerTypeOf(event)}' messages go to '${ownerOf(to)}', which ${problem}`;
     this.#counts.set(what, (this.#counts.get(what) ?? 0) + 1);
   }
 }

@@ -1,6 +1,6 @@
 /** Writes the `migrate` that an error suggests for a stored state which does not fit the code. */
 import type { StateValue } from 'xstate';
-import type { Misfit } from './migration.js';
+import type { MachineName, Misfit } from './migration.js';
 
 const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
 
@@ -34,6 +34,15 @@ export function combined(first: Suggestion, second: Suggestion | undefined): Mis
   if (first === second || !first.source || !second?.source) return first;
   const problem = `${first.problem}. Also, ${second.problem}`;
   return needsMigrate(problem, { ...first.source, ...second.source });
+}
+
+/** Says which child machine does not fit. The misfit of a root stays as it is. */
+export function inChild({ path, src }: MachineName, misfit: Suggestion): Misfit {
+  if (path.length === 0) return misfit;
+  const name = `path: [${path.map((id) => `'${id}'`).join(', ')}] and src: '${src}'`;
+  const hint = `\nmigrate gets this child with ${name}. It must leave other machines as they are`;
+  const problem = `in its child '${path.join('/')}', ${misfit.problem}`;
+  return { ...misfit, problem, remedy: misfit.remedy + (misfit.source ? hint : '') };
 }
 
 export function renamingState(value: StateValue): Source {

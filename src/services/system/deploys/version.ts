@@ -1,8 +1,10 @@
 /** Computes the version of a system's code. A cluster checks the stored states when it changes. */
 import { hash } from 'node:crypto';
+import type { AnyStateMachine } from 'xstate';
 import { digestOf, type ModuleHash } from '../../../runtime/loader/module-hash.js';
-import { nodesOf } from '../../../runtime/xstate/internals.js';
+import { isMachine, kindOf, nodesOf } from '../../../runtime/xstate/internals.js';
 import type { SystemActor, SystemDefinition } from '../define.js';
+import { logicsOf } from '../logics.js';
 
 const VERSION_DIGITS = 12;
 
@@ -18,12 +20,18 @@ export function versionOf({ actors, families = {} }: SystemDefinition, code: Mod
 
 function structureOf(specs: Readonly<Record<string, SystemActor>>): string[] {
   const lines = Object.entries(specs).flatMap(([name, { machine, persist }]) => {
-    const states = nodesOf(machine)
-      .values()
-      .map(({ id, path, type, history, invoke }) => {
-        return [name, id, path, type, history, invoke.map((it) => [it.id, it.src])];
-      });
-    return [[name, persist === true, machine.id, machine.version], ...states];
+    const children = logicsOf(machine).flatMap(({ logic, within, src }) => {
+      const place = [name, ...within, src];
+      return isMachine(logic) ? linesOf(place, logic) : [[place, kindOf(logic)]];
+    });
+    return [[name, persist === true], ...linesOf([name], machine), ...children];
   });
   return lines.map((line) => JSON.stringify(line)).sort();
+}
+
+function linesOf(place: readonly string[], machine: AnyStateMachine): unknown[][] {
+  const states = Array.from(nodesOf(machine).values(), ({ id, path, type, history, invoke }) => {
+    return [place, id, path, type, history, invoke.map((it) => [it.id, it.src])];
+  });
+  return [[place, machine.id, machine.version], ...states];
 }

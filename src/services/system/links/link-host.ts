@@ -1,8 +1,10 @@
 /** What the parts of `Links` need from their driver, their host, and the system's shared memory. */
-import type { AnyStateMachine } from 'xstate';
+import type { AnyEventObject, AnyStateMachine } from 'xstate';
 import type { Address, Micros } from '../../../../actors/ports.js';
-import { nodesOf } from '../../../runtime/xstate/internals.js';
+import { isMachine, nodesOf } from '../../../runtime/xstate/internals.js';
+import { FOR_CHILD, innerTypeOf } from '../child-table.js';
 import type { FatalWork } from '../fatal-work.js';
+import { logicsOf } from '../logics.js';
 import { partitionsOf, type SystemNames } from '../messaging/addresses.js';
 import type { Rejection } from '../messaging/messages.js';
 import type { Outbox } from '../outbox.js';
@@ -44,8 +46,8 @@ export interface LocalDriver {
   /** Its position in the order of `place`. */
   readonly index: number;
   readonly isReliable: boolean;
-  /** Whether any state of its machine has a transition for this type of event. */
-  handles(type: string): boolean;
+  /** See `eventTestOf`. */
+  handles(event: AnyEventObject): boolean;
 }
 
 /** Reports the messages of a driver's links to the observers of the system. */
@@ -109,9 +111,9 @@ export function localDriversOf(
   const drivers = new Map<Address, LocalDriver>();
   for (const [name, { machine }] of [...Object.entries(actors), ...Object.entries(families)]) {
     let test: LocalDriver['handles'] | undefined;
-    const handles = (type: string): boolean => {
-      test ??= typeTestOf(machine);
-      return test(type);
+    const handles = (event: AnyEventObject): boolean => {
+      test ??= eventTestOf(machine);
+      return test(event);
     };
     for (const placed of names.families.has(name) ? partitionsOf(name) : [name]) {
       drivers.set(placed, { index: drivers.size, isReliable: names.reliable.has(name), handles });
@@ -120,9 +122,23 @@ export function localDriversOf(
   return drivers;
 }
 
+/**
+ * Tests whether any state of the machine has a transition for an event. For an event that is
+ * addressed to a child, the states of all child machines count instead.
+ */
+export function eventTestOf(root: AnyStateMachine): LocalDriver['handles'] {
+  const inRoot = typeTestOf([root]);
+  const inChild = typeTestOf(
+    logicsOf(root)
+      .map((it) => it.logic)
+      .filter(isMachine),
+  );
+  return (event) => (event.type === FOR_CHILD ? inChild(innerTypeOf(event)) : inRoot(event.type));
+}
+
 /** As in XState, `a.*` matches `a` and `a.b`, and `*` matches everything. */
-function typeTestOf(machine: AnyStateMachine): LocalDriver['handles'] {
-  const nodes = [...nodesOf(machine).values()];
+function typeTestOf(machines: readonly AnyStateMachine[]): (type: string) => boolean {
+  const nodes = machines.flatMap((it) => [...nodesOf(it).values()]);
   const types = new Set(nodes.flatMap(({ transitions }) => [...transitions.keys()]));
   const prefixes = [...types].filter((it) => it.endsWith('*')).map((it) => it.slice(0, -1));
   return (type) => types.has(type) || prefixes.some((it) => `${type}.`.startsWith(it));

@@ -13,6 +13,7 @@
  * A driver always takes packets, because backpressure between actors can deadlock. One limit for
  * the whole system stops new work at its sources instead; see `backpressure.ts`.
  */
+import type { AnyEventObject } from 'xstate';
 import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
 import { assert } from '../../../../machines/assert.js';
 import { limit } from '../../../../machines/limits.js';
@@ -86,11 +87,11 @@ export class Links {
     return new ConclaveError('LIMIT', message);
   }
 
-  /** Returns false if the message does not take a reliable link. `type` is that of its event. */
-  send(message: Outgoing, type: string): boolean {
+  /** Returns false if the message does not take a reliable link. */
+  send(message: Outgoing, event: AnyEventObject): boolean {
     const name = this.receiverOf(message);
     if (name === undefined) return false;
-    const flags = this.#driver.host.drivers.get(name)?.handles(type) ? EXPECTED : 0;
+    const flags = this.#driver.host.drivers.get(name)?.handles(event) ? EXPECTED : 0;
     this.#senders.send(name, { payload: message.payload as Uint8Array, flags });
     this.#unsealedBytes += message.payload.length;
     return true;

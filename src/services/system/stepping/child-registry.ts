@@ -11,6 +11,7 @@ import {
   type ChildTable,
   childRefsIn,
   isChildRef,
+  ROOT,
 } from '../child-table.js';
 import type { ChildScope } from './child-scope.js';
 
@@ -63,7 +64,8 @@ export class ChildRegistry {
     if (child === undefined || child.ref === ref) return child;
     const isSame = scopeOf(ref)
       ? scopeOf(ref) === scopeOf(child.ref)
-      : ref.$peer === child.ref.$peer && ref.id === child.ref.id;
+      : ref.$peer === child.ref.$peer &&
+        [child.ref.id, child.ref.$formerIds].flat().includes(ref.id);
     return isSame ? child : undefined;
   }
 
@@ -90,6 +92,22 @@ export class ChildRegistry {
     this.#writable().set(number, { ...this.get(number), ...change });
   }
 
+  /** The names of the machines that lead from the root to this child, including its own. */
+  namesDownTo(number: number): (string | undefined)[] {
+    if (number === ROOT) return [];
+    const { parent, src } = this.get(number);
+    return [...this.namesDownTo(parent), src];
+  }
+
+  /** Gives a child its `systemId`. Throws if another child has that name. */
+  register(systemId: string, number: number): void {
+    const other = this.withSystemId(systemId);
+    if (other !== undefined && other.ref.$child !== number) {
+      throw new Error(`Actor with system ID '${systemId}' already exists.`);
+    }
+    this.change(number, { systemId });
+  }
+
   /** Call this for each message that leaves the actor. */
   noteSent(event: unknown): void {
     this.#visitChildren(event, ({ ref }) => {
@@ -104,7 +122,9 @@ export class ChildRegistry {
    */
   close(root: Snapshot, pendingWork: () => unknown): ChildTable | undefined {
     for (const child of this.#unreferenced(root, pendingWork)) {
-      scopeOf(child.ref).dropped = child;
+      // During a deploy, no child has a scope.
+      const scope = scopeOf(child.ref);
+      if (scope !== undefined) scope.dropped = child;
       this.#writable().delete(child.ref.$child);
     }
     const byNumber = this.#byNumber;

@@ -5,7 +5,7 @@
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import { namesEvent } from '../../../runtime/xstate/snapshots.js';
-import { addressed, childTableOf } from '../child-table.js';
+import { addressed, childTableOf, START_CHILDREN } from '../child-table.js';
 import type { SystemActor } from '../define.js';
 import { RESTORED } from '../messaging/messages.js';
 import { withSender } from '../messaging/peers.js';
@@ -24,11 +24,15 @@ export function* restartInputs(
   stepper: MachineStepper,
   { spec, host }: { readonly spec: SystemActor; readonly host: Pick<StepperHost, 'unixMs'> },
 ): Generator<RestartInput> {
+  const table = childTableOf(stepper.snapshot);
+  const start =
+    table && stepper.timers.entries().find(([, it]) => it.event.type === START_CHILDREN);
+  if (start !== undefined) yield { timer: start[0] };
   const { snapshot } = stepper;
   if (snapshot.status === 'active' && namesEvent(snapshot, RESTORED)) {
     yield { event: { type: RESTORED } };
   }
-  for (const { ref, kind } of childTableOf(snapshot)?.byNumber.values() ?? []) {
+  for (const { ref, kind } of table?.byNumber.values() ?? []) {
     const child = childTableOf(stepper.snapshot)?.byNumber.get(ref.$child);
     if (kind !== 'machine' || child?.phase !== 'running' || child.ref.id !== ref.id) continue;
     if (namesEvent(child.snapshot as AnyMachineSnapshot, RESTORED)) {

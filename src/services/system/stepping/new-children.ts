@@ -3,7 +3,12 @@
  * the system before it computes a snapshot. At that moment, the object becomes a reference.
  */
 import type { AnyActorLogic, AnyStateMachine } from 'xstate';
+import {
+  type ClusterVersionSource,
+  hasClusterVersion8,
+} from '../../../../actors/cluster-version.js';
 import { copyData } from '../../../../actors/copy-data.js';
+import { usage } from '../../../runtime/support/errors.js';
 import { type Actor, catalogOf, isMachine, kindOf } from '../../../runtime/xstate/internals.js';
 import { type Child, type ChildRef, jobSnapshot } from '../child-table.js';
 import type { SystemActor } from '../define.js';
@@ -24,6 +29,16 @@ export interface SpawnOptions {
   readonly syncSnapshot?: boolean;
 }
 
+/** Throws `USAGE` while a server of the cluster may be unable to read a record with children. */
+export function assertChildrenAllowed(
+  cluster: ClusterVersionSource | undefined,
+  where: string,
+): void {
+  if (hasClusterVersion8(cluster)) return;
+  const problem = `${where} starts a child, and children need cluster version 8`;
+  throw usage(`${problem}; finish the upgrade of all servers first`);
+}
+
 /** Whether a state of the machine invokes this logic under this id. */
 export function isInvokedBy(machine: AnyStateMachine, id: unknown, src: unknown): boolean {
   return invokesOf(machine).some((it) => it.id === id && it.src === src);
@@ -40,7 +55,7 @@ export function isFlatInvoke(root: AnyStateMachine, { logic, options }: Actor): 
 export function nameOfLogic(
   { src }: SpawnOptions,
   owner: AnyActorLogic,
-  { spec, where }: { readonly spec: SystemActor; readonly where: string },
+  { spec, where }: { readonly spec: Pick<SystemActor, 'persist'>; readonly where: string },
 ): string | undefined {
   if (typeof src === 'string') return src;
   const catalog = isMachine(owner) ? [...catalogOf(owner)] : [];

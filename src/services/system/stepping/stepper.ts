@@ -63,6 +63,7 @@ import {
   type ActorState,
   encodeRecord,
   type Invoke,
+  isInvokeOf,
   keepsDeadlines,
   readRecord,
   stateOf,
@@ -964,10 +965,6 @@ export function delayMicrosOf(eventType: string, delay: unknown): Micros {
     throw usage(`the delay of '${eventType}' is ${given}; use a number of milliseconds`);
   }
   return Math.min(Math.max(0, Math.round(delay * 1000)), DELAY_MICROS_MAX);
-}
-
-function isInvokeOf(timer: Pick<Timer, 'invoke' | 'child'>, { id, child }: Invoke): boolean {
-  return timer.invoke === id && timer.child === child;
 }
 
 /** The root of the receiving actor passes the event on to its child. */

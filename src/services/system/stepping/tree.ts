@@ -12,11 +12,7 @@
  * `test/services/system/generated-trees.test.ts` compares the result with `createActor`.
  */
 import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
-import {
-  type ClusterVersionSource,
-  hasClusterVersion8,
-} from '../../../../actors/cluster-version.js';
-import { usage } from '../../../runtime/support/errors.js';
+import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
 import {
   type Action,
   type Actor,
@@ -40,6 +36,8 @@ import {
   isChildRef,
   jobSnapshot,
   ROOT,
+  START_CHILDREN,
+  STOPPED,
   setChildTable,
   unknownFieldsOf,
 } from '../child-table.js';
@@ -49,6 +47,7 @@ import type { SystemNames } from '../messaging/addresses.js';
 import { assertEvent, plainEvent, RESTORED } from '../messaging/messages.js';
 import { nameOfPeer, type Peer, peer, peerData, withSender } from '../messaging/peers.js';
 import { mayBePeer, receiverOf } from '../messaging/receivers.js';
+import { encodeChildInput } from '../storage/member-input.js';
 import type { Invoke, Timer } from '../storage/records.js';
 import { NO_KEY, unimplemented, unsupported } from '../supported.js';
 import { withCopiedAssignments } from './assignments.js';
@@ -57,6 +56,7 @@ import { ChildScope, type ScopeParts } from './child-scope.js';
 import { type ActorScope, transition } from './fast-path.js';
 import { withoutWildcards } from './machine-overrides.js';
 import {
+  assertChildrenAllowed,
   firstStateOf,
   isInvokedBy,
   nameOfLogic,
@@ -161,7 +161,8 @@ export class Tree {
   /** Handles the input of a step. */
   receive(input: AnyEventObject, destination: Destination | undefined): void {
     if (destination === undefined) {
-      this.#send(ROOT, input);
+      if (input.type === START_CHILDREN) this.#startAdded();
+      else this.#send(ROOT, input);
       return;
     }
     const { to, event, isOutcome } = destination;
@@ -198,11 +199,7 @@ export class Tree {
 
   /** Gives a child its `systemId`. Throws if another child has that name. */
   register(systemId: string, ref: ChildRef): void {
-    const other = this.#registry.withSystemId(systemId);
-    if (other !== undefined && other.ref !== ref) {
-      throw new Error(`Actor with system ID '${systemId}' already exists.`);
-    }
-    this.#registry.change(ref.$child, { systemId });
+    this.#registry.register(systemId, ref.$child);
   }
 
   /** Frees the `systemId` of a child. */
@@ -214,17 +211,13 @@ export class Tree {
   adopt(actor: Actor): void {
     const { spec, host, self } = this.#host;
     const options = actor.options as SpawnOptions;
-    if (!hasClusterVersion8(host.cluster)) {
-      const problem = `${this.#where} starts a child, and children need cluster version 8`;
-      throw usage(`${problem}; finish the upgrade of all servers first`);
-    }
+    assertChildrenAllowed(host.cluster, this.#where);
     const creator = parentOf(actor);
     const parent = isChildRef(creator) ? this.#registry.get(creator.$child) : undefined;
     const src = nameOfLogic(options, parent?.logic ?? spec.machine, { spec, where: this.#where });
     const number = this.#registry.reserveNumber(parent?.path ?? []);
     const id = options.id ?? `x:${number}`;
-    const isStub = host.hasStub?.({ id, src: src ?? id }) && isMachine(actor.logic);
-    const logic = isStub ? MACHINE_STUB : actor.logic;
+    const logic = this.#stubbed(actor.logic, id, src);
     const child: Child = {
       ref: turnIntoRef(actor, { ...peerData(self.$peer), $child: number, id }),
       parent: parent?.ref.$child ?? ROOT,
@@ -410,8 +403,28 @@ export class Tree {
     } catch (error) {
       state = { snapshot: { status: 'error', output: undefined, error } };
     }
-    this.#registry.change(scope.number, state);
+    const keepsInput = this.#host.spec.persist && kindOf(logic) !== 'job';
+    const stored = keepsInput ? encodeChildInput(input) : undefined;
+    this.#registry.change(scope.number, { ...state, input: stored });
     if (state.snapshot?.status === 'error') this.#rethrowIfFatal(state.snapshot.error);
+  }
+
+  #stubbed(logic: AnyActorLogic, id: string, src = id): AnyActorLogic {
+    return isMachine(logic) && this.#host.host.hasStub?.({ id, src }) ? MACHINE_STUB : logic;
+  }
+
+  /** Starts the children that a deploy has added. All have a snapshot before the first starts. */
+  #startAdded(): void {
+    const added = this.#registry.all().filter((it) => it.phase === 'new');
+    const scopes = added.toArray().map(({ ref, src, logic: named, snapshot }) => {
+      const logic = this.#stubbed(named as AnyActorLogic, ref.id, src);
+      const scope = Object.assign(scopeOf(ref), { isNew: true, isBusy: true });
+      const version = isMachine(logic) ? logic.version : undefined;
+      this.#registry.change(scope.number, { logic, kind: kindOf(logic), version });
+      this.#initialize(scope, logic, snapshot.input);
+      return scope;
+    });
+    for (const { number } of scopes) this.#start(number);
   }
 
   #start(number: number): void {
@@ -443,10 +456,7 @@ export class Tree {
   }
 
   #invokeOf({ ref, src, parent, logic, snapshot, isSynced }: Child): Invoke {
-    const within: (string | undefined)[] = [];
-    for (let at = parent; at !== ROOT; at = this.#registry.get(at).parent) {
-      within.unshift(this.#registry.get(at).src);
-    }
+    const within = this.#registry.namesDownTo(parent);
     const { id, $child: child } = ref;
     const stub = logic === MACHINE_STUB && { isStub: true as const };
     const invoke = { id, src: src ?? id, input: snapshot.input, child, isSynced, ...stub };
@@ -542,7 +552,7 @@ export class Tree {
   #halt(number: number): void {
     const { ref, phase } = this.#registry.get(number);
     if (phase === 'stopped') return;
-    this.#registry.change(number, { phase: 'stopped', systemId: undefined });
+    this.#registry.change(number, STOPPED);
     this.#host.cancelWorkOf(number);
     scopeOf(ref).mailbox.length = 0;
     scopeOf(ref).deferred.length = 0;

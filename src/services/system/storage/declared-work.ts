@@ -9,7 +9,7 @@ import { activeStatesOf } from '../../../runtime/xstate/snapshots.js';
 const SEPARATOR = /, (?=(?:after|invoke|final) )/;
 const AFTER = 'after ';
 
-type DeclaredInvoke = AnyStateNode['invoke'][number];
+type DeclaredInvoke = Pick<AnyStateNode['invoke'][number], 'id' | 'src'>;
 
 export function declaredWork(snapshot: AnyMachineSnapshot): string {
   const work = new Set<string>();

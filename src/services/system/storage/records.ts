@@ -152,11 +152,15 @@ export interface ActorRecord
   /** Set if the code that wrote the record has itself entered exclusive states together. */
   overlaps?: true;
   /** The children. Their timers and invokes are in the lists of the actor. */
-  tree?: StoredTree;
+  tree?: StoredTree | undefined;
 }
 
 /** The stored state of one machine: a root or a child. */
 type MachineRecord = ActorRecord | ChildMachineRecord;
+
+export function isInvokeOf(timer: Pick<Timer, 'invoke' | 'child'>, invoke: Invoke): boolean {
+  return timer.invoke === invoke.id && timer.child === invoke.child;
+}
 
 /** Whether a timer keeps its due time across restarts. */
 export function keepsDeadlines(spec: { persist?: boolean; keepDeadlines?: boolean }): boolean {
@@ -327,10 +331,7 @@ export function stateMismatchOf(
 }
 
 /** Returns undefined if each running child can continue with the machine's logic as it is. */
-export function treeMismatchOf(
-  { tree }: ActorRecord,
-  machine: AnyStateMachine,
-): string | undefined {
+function treeMismatchOf({ tree }: ActorRecord, machine: AnyStateMachine): string | undefined {
   if (tree === undefined) return undefined;
   for (const child of childRecordsOf(tree, machine)) {
     // Only the snapshots of an actor without `persist` have logic without a name.

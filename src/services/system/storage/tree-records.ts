@@ -3,6 +3,7 @@
  * all contexts, events and inputs are the same objects as those of the table after a restart.
  */
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine, StateValue } from 'xstate';
+import { hasOverlap } from '../../../runtime/xstate/exclusive-states.js';
 import { isMachine, kindOf, type Snapshot } from '../../../runtime/xstate/internals.js';
 import {
   activeStatesOf,
@@ -37,7 +38,8 @@ type StoredChild = readonly [
   src: string | undefined,
   systemId: string | undefined,
   isSynced: boolean,
-  isRunning: boolean,
+  isRunning: boolean | 'new',
+  input: Uint8Array | undefined,
   ...state: StoredState,
 ];
 
@@ -58,6 +60,7 @@ type StoredState =
       own: StoredRefs,
       version: string | undefined,
       fields: string | undefined,
+      overlaps: boolean,
     ];
 
 /** The stored state of a child machine. The fields mean the same as in an `ActorRecord`. */
@@ -67,6 +70,7 @@ export interface ChildMachineRecord extends Omit<SnapshotData, 'children'>, Snap
   readonly own: StoredRefs;
   readonly version: string | undefined;
   readonly fields: string | undefined;
+  readonly overlaps: boolean;
 }
 
 /** A stored child, with the logic that the running code has for it. */
@@ -76,8 +80,9 @@ export interface ChildRecord extends Omit<Child, 'snapshot' | 'version' | 'field
 
 export function storedTreeOf(root: AnyMachineSnapshot, table: ChildTable): StoredTree {
   const children = Array.from(table.byNumber.values(), (child): StoredChild => {
-    const { ref, parent, src, systemId, isSynced, phase } = child;
-    return [ref, parent, src, systemId, isSynced, phase === 'running', ...storedStateOf(child)];
+    const { ref, parent, src, systemId, isSynced, phase, input } = child;
+    const isRunning = phase === 'new' ? phase : phase === 'running';
+    return [ref, parent, src, systemId, isSynced, isRunning, input, ...storedStateOf(child)];
   });
   return [table.firstFree, childRefsIn(root), children];
 }
@@ -91,13 +96,14 @@ function storedStateOf({ kind, logic, snapshot: given, version, fields }: Child)
   const { machine, status, value, context, output, error } = snapshot;
   const states = [historyOf(snapshot), orderOf(activeStatesOf(snapshot))] as const;
   const rest = [declaredWork(snapshot), childRefsIn(snapshot), version, fields] as const;
-  return [kind, machine.id, status, value, context, output, error, ...states, ...rest];
+  const overlaps = states[0].length + states[1].length > 0 && hasOverlap(snapshot);
+  return [kind, machine.id, status, value, context, output, error, ...states, ...rest, overlaps];
 }
 
 /** Reads the stored children, parents first. */
 export function childRecordsOf([, , stored]: StoredTree, root: AnyStateMachine): ChildRecord[] {
   const records = new Map<number, ChildRecord>();
-  for (const [ref, parent, src, systemId, isSynced, isRunning, ...state] of stored) {
+  for (const [ref, parent, src, systemId, isSynced, isRunning, input, ...state] of stored) {
     const above = records.get(parent);
     const owner: AnyActorLogic | undefined = parent === ROOT ? root : above?.logic;
     const [kind] = state;
@@ -108,11 +114,12 @@ export function childRecordsOf([, , stored]: StoredTree, root: AnyStateMachine):
       parent,
       path: [...(above?.path ?? []), ref.id],
       src,
-      logic: found !== undefined && kindOf(found) === kind ? found : undefined,
+      logic: found && (isRunning === 'new' || kindOf(found) === kind) ? found : undefined,
       kind,
       systemId,
       isSynced,
-      phase: isRunning ? 'running' : 'stopped',
+      phase: isRunning === true ? 'running' : isRunning || 'stopped',
+      input,
       state: stateIn(state),
     });
   }
@@ -123,22 +130,24 @@ function stateIn(stored: StoredState): ChildRecord['state'] {
   if (stored[0] === 'reducer') return stored[1];
   if (stored[0] === 'job') return jobSnapshot(stored[1], stored[2]);
   const [, machine, status, value, context, output, error, ...rest] = stored;
-  const [history, order, declared, own, version, fields] = rest;
+  const [history, order, declared, own, version, fields, overlaps] = rest;
   const data = { status, value, context, output, error };
-  return { machine, ...data, history, order, declared, own, version, fields };
+  return { machine, ...data, history, order, declared, own, version, fields, overlaps };
 }
 
 /**
  * Gives the root's snapshot its children. Each reference reads its child's stored snapshot, until a
  * stepper binds it. This checks nothing. If the code lacks a child's state, a stand-in has it.
+ * Returns the stored children.
  */
 export function attachChildren(
   root: AnyMachineSnapshot,
   tree: StoredTree,
   machine: AnyStateMachine,
-): void {
+): ChildRecord[] {
   const byNumber = new Map<number, Child>();
-  for (const { state, ...child } of childRecordsOf(tree, machine)) {
+  const records = childRecordsOf(tree, machine);
+  for (const { state, ...child } of records) {
     const record = child.kind === 'machine' ? (state as ChildMachineRecord) : undefined;
     const snapshot = record ? machineSnapshotOf(record, child.logic) : state;
     const { version, fields } = record ?? {};
@@ -148,6 +157,7 @@ export function attachChildren(
   }
   root.children = Object.fromEntries(tree[1]);
   setChildTable(root, { byNumber, firstFree: tree[0] });
+  return records;
 }
 
 function machineSnapshotOf(record: ChildMachineRecord, logic: unknown): AnyMachineSnapshot {
