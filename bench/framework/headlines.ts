@@ -4,9 +4,9 @@
  */
 import { listText } from '../../src/runtime/support/list-of.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
-import { counted, formatMedian, type Summary, summarise } from './statistics.js';
+import { counted, type Summary, summarise } from './statistics.js';
 import { MISSING, plainTable, RATIO_TITLE, type Table } from './table.js';
-import { type Rating, ratingOf, systemOf } from './verdict.js';
+import { formatFigure, type Rating, ratingOf, systemOf } from './verdict.js';
 
 export interface Quantity {
   readonly label: string;
@@ -49,7 +49,7 @@ const rowOf = ({ rows }: BenchmarkReport, name: string): ReportedRow | undefined
   rows.find((row) => row.name === name);
 
 export function quantity(label: string, summary: Summary, unit: string): Quantity {
-  const number = formatMedian(summary, summary.median < 100 ? 2 : 3);
+  const number = formatFigure(summary);
   const suffix = unit.endsWith('/s') ? '/s' : unit === '%' ? unit : ` ${unit}`;
   return { label, value: summary.median, text: number + suffix };
 }
@@ -60,7 +60,7 @@ export function rivalOf(row: ReportedRow, rows: readonly ReportedRow[], name: st
   const line = rows.filter(({ cell }) => cell?.case === row.cell?.case);
   const ratio = line.find(({ cell }) => cell?.ratio && cell.column.toLowerCase() === system);
   const isRated = ratio !== undefined && line.find((it) => systemOf(it) === system) === row;
-  const rating = isRated ? ratingOf(ratio, line, (it) => quantity('', it, '').text) : undefined;
+  const rating = isRated ? ratingOf(ratio, line) : undefined;
   const label = system?.replace('redis', 'Redis') ?? name.replace(/,.*/, '');
   return { ...quantity(label, row, row.unit), rowName: row.name, rating };
 }

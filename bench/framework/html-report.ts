@@ -211,7 +211,7 @@ function lossSection(reports: readonly BenchmarkReport[]): string {
   const remarks = [...remarksOn(losses), ...unmeasuredLossesOf(reports)];
   if (figures.length === 0 && remarks.length === 0) return '';
   const list = figures.length === 0 ? '' : table(figureTable(figures));
-  return `<div>${heading}${list}${tag('p', remarks.join(' '))}</div>`;
+  return `<div id="losses">${heading}${list}${tag('p', remarks.join(' '))}</div>`;
 }
 
 const QUESTIONS = `<div><h2>Your own questions</h2>
@@ -247,9 +247,11 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
   const isMixed = new Set(headlines.map(({ isOnThreads }) => isOnThreads)).size > 1;
   const hasElections = benchmarks.some(({ name }) => name === 'election' || name === 'failover');
   const busy = `The machine was busy (${load?.cpuPercent}% CPU), so these results are noisy.`;
+  const losses = lossSection(benchmarks);
   return htmlPage([
     `<header><h1>Conclave benchmarks</h1>${tag('p', origin.join(' · '))}</header>`,
     load?.isBusy ? `<p class="warning">${busy}</p>` : '',
+    losses === '' ? '' : '<p><a href="#losses">Where Conclave loses</a></p>',
     headlineCards(benchmarks),
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
     isMixed ? tag('h2', others.length > 0 ? 'Other election times' : THREADS_TITLE) : '',
@@ -257,7 +259,7 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
     charts(apart.flatMap(mainPlotsOf)),
     electionView !== undefined && hasElections ? explorerParagraph(electionView) : '',
     ...apart.map(section),
-    `<div class="pair">${lossSection(benchmarks)}${headlines.length > 0 ? QUESTIONS : ''}</div>`,
+    `<div class="pair">${losses}${headlines.length > 0 ? QUESTIONS : ''}</div>`,
     charts(plots.filter(({ name }) => !HEADLINE_PLOTS.includes(name))),
     '<h2>All results</h2>',
     ...reports.map(section),

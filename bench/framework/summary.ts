@@ -1,7 +1,7 @@
 /** The output of `npm run bench`: one table and its settings, in a terminal of 80 × 24. */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import { figureTable, headlinesOf, setupsOf } from './headlines.js';
-import { costsOf, lossesOf, remarksOn } from './losses.js';
+import { costsOf, type Loss, lossesOf, remarksOn } from './losses.js';
 import type { BenchmarkReport } from './runner.js';
 import { renderTable } from './table.js';
 import { timelineLines, typicalTrial } from './timeline.js';
@@ -9,6 +9,15 @@ import { timelineLines, typicalTrial } from './timeline.js';
 export const SUMMARY_COLUMNS = 80;
 /** The header and the name of the report take the other two lines. */
 const LINES_MAX = 22;
+
+function omissionOf(losses: readonly Loss[]): string[] {
+  const { length } = losses;
+  if (length === 0) return [];
+  const toRedis = losses.filter(({ rivals }) => rivals[0].label === 'Redis').length;
+  const share = length === 1 ? '' : `, ${toRedis === length ? 'all' : toRedis} of them`;
+  const redis = toRedis === 0 ? '' : `${share} against one unreplicated Redis`;
+  return [`The report lists ${length} more ${length > 1 ? 'losses' : 'loss'}${redis}.`];
+}
 
 /** Renders the headline figures, then a typical trial and as many losses as fit. */
 export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
@@ -20,11 +29,7 @@ export function summaryText(reports: readonly BenchmarkReport[], columns: number
   const setups = setupsOf(reports).flatMap(wrap);
   for (let count = losses.length; ; count--) {
     const figures = [...headlines, ...costsOf(reports), ...losses.slice(0, count)];
-    const rest = losses.length - count;
-    const remarks = [
-      ...(rest > 0 ? [`The report lists ${rest} more ${rest > 1 ? 'losses' : 'loss'}.`] : []),
-      ...remarksOn(losses.slice(0, count)),
-    ];
+    const remarks = [...omissionOf(losses.slice(count)), ...remarksOn(losses.slice(0, count))];
     const table = [
       ...renderTable(figureTable(figures), columns),
       ...(remarks.length > 0 ? wrap(remarks.join(' ')) : []),

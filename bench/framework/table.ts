@@ -2,7 +2,7 @@
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
 import { formatNumber, spreadPercent } from './statistics.js';
-import { ratingOf } from './verdict.js';
+import { formatFigure, ratingOf, systemOf } from './verdict.js';
 
 export interface Column {
   /** The header above this column and its neighbours with the same group. It may be empty. */
@@ -26,10 +26,13 @@ const LABEL_WIDTH_MIN = 28;
 
 const keyOf = ({ cell, unit }: ReportedRow): string => [cell?.group, cell?.column, unit].join('\n');
 
-type RowFormat = (row: ReportedRow) => string;
+/** `line` has all rows of the row's case. */
+type RowFormat = (row: ReportedRow, line: readonly ReportedRow[]) => string;
 
-const plainFormat: RowFormat = ({ median, unit }) =>
-  formatNumber(median) + (unit === '×' ? '×' : '');
+const plainFormat: RowFormat = (row, line) => {
+  const isRated = line.some(({ cell }) => cell?.ratio) && systemOf(row) !== undefined;
+  return isRated ? formatFigure(row) : formatNumber(row.median) + (row.unit === '×' ? '×' : '');
+};
 
 /** Returns the report's tables. Cases that start with the same statistic share a table. */
 export function tablesOf(
@@ -70,7 +73,7 @@ function tableOf(
     const cells = heads.map((head) => {
       const row = rows.find((it) => keyOf(it) === keyOf(head));
       if (row === undefined) return MISSING;
-      return row.cell?.ratio ? ratingOf(row, rows, format).text : format(row);
+      return row.cell?.ratio ? ratingOf(row, rows).text : format(row, rows);
     });
     const spread = hasSpread ? [`±${Math.max(...rows.map(spreadPercent))}%`] : [];
     return { label: rows[0]?.cell?.case ?? '', cells: [...cells, ...spread] };

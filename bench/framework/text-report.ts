@@ -1,10 +1,12 @@
 /** Renders a report for a terminal. */
+
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from './document.js';
 import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedComparison, ReportedRow } from './runner.js';
 import { counted, formatNumber, type Summary } from './statistics.js';
 import { plainTable, renderTable, type Table, tablesOf } from './table.js';
+import { formatFactor } from './verdict.js';
 
 export interface TextOptions {
   /** Default 100. */
@@ -43,13 +45,15 @@ export function factsOf({ runs, seed, quick, settings }: BenchmarkReport): strin
   );
 }
 
-function rangeOf({ median, min, max }: Summary): string[] {
-  return [median, min, max].map(formatNumber);
+function rangeOf({ median, min, max }: Summary, format = formatNumber): string[] {
+  return [median, min, max].map(format);
 }
 
 /** Returns the tables of `--verbose`: every row and every ratio, with the range of the runs. */
 export function detailTables({ rows, comparisons }: BenchmarkReport): Table[] {
-  const values = rows.map((row) => [row.name, ...rangeOf(row), row.unit]);
+  const values = rows.map((row) => {
+    return [row.name, ...rangeOf(row, row.cell?.ratio && formatFactor), row.unit];
+  });
   const ratios = comparisons.map((each) => [`${each.of} / ${each.to}`, ...rangeOf(each)]);
   return [
     plainTable(['median', 'min', 'max', 'unit'], values),

@@ -3,7 +3,7 @@
  * README all use this rule, which docs/start/benchmarks.md states.
  */
 import type { ReportedRow } from './runner.js';
-import { formatMedian, summarise } from './statistics.js';
+import { formatMedian, type Summary, summarise } from './statistics.js';
 
 export const TRIALS_MIN = 5;
 /** The two-sided 99% quantile of the normal distribution. */
@@ -39,15 +39,12 @@ export const printedValue = (text: string): number => Number.parseFloat(text.rep
 
 export const formatFactor = (value: number): string => formatMedian(summarise([value]), 2);
 
-/**
- * Rates Conclave for a ratio's row. The trials are in the first row of each system in its case.
- * `format` prints the figures next to the rating.
- */
-export function ratingOf(
-  ratio: ReportedRow,
-  rows: readonly ReportedRow[],
-  format: (row: ReportedRow) => string = formatMedian,
-): Rating {
+/** Formats a figure from which a factor is computed, so that the factor is the same everywhere. */
+export const formatFigure = (summary: Summary): string =>
+  formatMedian(summary, summary.median < 100 ? 2 : 3);
+
+/** Rates Conclave for a ratio's row. The trials are in the first row of each system in its case. */
+export function ratingOf(ratio: ReportedRow, rows: readonly ReportedRow[]): Rating {
   const { case: label, column: peer = '', ratio: kind } = ratio.cell ?? {};
   const [ours, theirs] = ['conclave', peer.toLowerCase()].map((system) => {
     return rows.find((it) => it.cell?.case === label && systemOf(it) === system);
@@ -56,7 +53,7 @@ export function ratingOf(
   const timesOf = (row?: ReportedRow) => row?.samples?.map((it) => (kind === 'rates' ? -it : it));
   const verdict = verdictOf(timesOf(ours) ?? [], timesOf(theirs) ?? []);
   if (!ours || !theirs) return { verdict, text: verdict };
-  const factor = printedValue(format(ours)) / printedValue(format(theirs));
+  const factor = printedValue(formatFigure(ours)) / printedValue(formatFigure(theirs));
   if (kind === 'rates') {
     // Several runs give a range, because each has its own ratio.
     const { min, max } = summarise([factor, ...(ratio.values.length > 1 ? ratio.values : [])]);

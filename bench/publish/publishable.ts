@@ -1,6 +1,8 @@
 /** Keeps noise out of the documentation: a figure needs several runs, and shows their spread. */
+
 import type { BenchmarkReport, ReportedPlot, ReportedRow } from '../framework/runner.js';
 import { formatMedian, type Summary, spreadPercent, summarise } from '../framework/statistics.js';
+import { formatFigure, systemOf } from '../framework/verdict.js';
 import { RUNS } from './steps.js';
 
 const COUNTS = ['trials', 'elections', 'seconds'];
@@ -24,8 +26,8 @@ export function publishable(report: BenchmarkReport, omitted?: RegExp): Benchmar
 export function formatPublished(row: ReportedRow): string {
   if (COUNTS.includes(row.unit))
     return row.values.reduce((sum, it) => sum + it).toLocaleString('en-US');
-  if (row.cell?.column === 'worst')
-    return formatMedian(summarise([row.max]), row.max < 100 ? 2 : 3);
+  if (row.cell?.column === 'worst') return formatFigure(summarise([row.max]));
   const spread = spreadPercent(row) > 0 ? ` ±${spreadPercent(row)}%` : '';
-  return `${formatMedian(row)}${row.unit === '×' ? '×' : ''}${spread}`;
+  const number = systemOf(row) === undefined ? formatMedian(row) : formatFigure(row);
+  return `${number}${row.unit === '×' ? '×' : ''}${spread}`;
 }

@@ -90,6 +90,27 @@ test('bench summary: it fits a terminal, and counts the losses that the report a
   t.equal(Number(/lists (\d+) more/.exec(alone)?.[1]) + alone.split('Fixed').length - 1, 30);
 });
 
+test('bench: the headline and the table show a ratio with the same digits', async (t) => {
+  for (const ms of [10.4, 14.6, 34.4, 96.4]) {
+    const runs = [compared('SIGKILL', 'times', ms, 9.54 * ms)];
+    const report = await reportOfRuns(runs, { name: 'failover' });
+    const tables = [figureTable(headlinesOf([report])), ...tablesOf(report)];
+    const [headline, cell] = tables.map(({ lines }) => lines[0]?.cells.at(-1));
+    t.equal(cell, headline);
+  }
+});
+
+test('bench summary: it counts the losses to Redis, and the report links to them', async (t) => {
+  const rows = Array.from({ length: 30 }, (_, at) => compared(`case ${at}`, 'times', 30, 20));
+  const toRedis = JSON.parse(JSON.stringify(rows.slice(22)).replaceAll('etcd', 'redis'));
+  const report = await reportOfRuns([[...rows.slice(0, 22), ...toRedis].flat()]);
+  const rivalries = report.rivalries?.map((it) => ({ ...it, rivals: ['etcd', 'redis'] })) ?? [];
+  const benchmarks = [{ ...report, rivalries }];
+  t.match(summaryText(benchmarks, 80), /\d+ more losses, 8 of them against one unreplicated Redis/);
+  const page = htmlReport({ machine: MACHINE, versions: {}, benchmarks });
+  t.match(page, /<\/header>\s*<p><a href="#losses">.*<div id="losses"><h2>Where Conclave loses/s);
+});
+
 test('bench: a printed factor is the ratio of the printed figures', async (t) => {
   for (const ms of [34.4, 96.4, 149, 1449]) {
     const runs = [0.7, 1, 1.4].map((it) => compared('SIGKILL', 'times', it * ms, it * 9.04));
