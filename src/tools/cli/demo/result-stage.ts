@@ -14,10 +14,17 @@ export const RESULT_TITLE = 'Verification: store the index, read it back and che
 const WINDOW = 2048;
 const CHECK_MS = 20_000;
 
+const OUTCOMES = {
+  linearizable: { outcome: 'the history is linearizable', holds: true },
+  violation: { outcome: 'the history is NOT linearizable', holds: false },
+  unknown: { outcome: 'the check did not finish', holds: undefined },
+};
+
 export async function resultStage(
   context: StageContext,
   store: DemoStore,
   index: readonly string[],
+  checkMs = CHECK_MS,
 ): Promise<StageReport> {
   const { narrate } = context;
   const entries = index.map((line) => {
@@ -39,9 +46,10 @@ export async function resultStage(
   );
   await store.stop();
   const operations = store.history;
-  const { verdict } = checkLinearizable(operations, models.kv, { timeoutMs: CHECK_MS });
+  const { verdict } = checkLinearizable(operations, models.kv, { timeoutMs: checkMs });
   const endedMs = context.nowMs();
-  narrate(`${plural(operations.length, 'operation')} on the store: the history is ${verdict}`);
+  const { outcome, holds } = OUTCOMES[verdict];
+  narrate(`${plural(operations.length, 'operation')} on the store: ${outcome}`);
   const lost = missing === 0 ? 'nothing lost' : `${formatCount(missing)} LOST`;
   return {
     rows: [
@@ -54,13 +62,13 @@ export async function resultStage(
       {
         atMs: checkedMs,
         what: 'history checked',
-        outcome: `${plural(operations.length, 'operation')}: ${verdict}`,
+        outcome: `${plural(operations.length, 'operation')}: ${holds ? verdict : outcome}`,
         durationMs: endedMs - checkedMs,
       },
     ],
     checks: [
       { claim: 'the store contains the whole index', holds: missing === 0 },
-      { claim: 'the history of the store is linearizable', holds: verdict === 'linearizable' },
+      { claim: 'the history of the store is linearizable', holds },
     ],
     facts: { words: entries.length, missing, operations: operations.length, verdict },
   };

@@ -23,7 +23,7 @@ import { indexAgain, indexStage, MAPREDUCE_TITLE } from './mapreduce-stage.js';
 import { atFirstFree, portsFrom } from './ports.js';
 import { RAFT_TITLE, raftStage } from './raft-stage.js';
 import { RESULT_TITLE, resultStage } from './result-stage.js';
-import type { StageContext, StageReport } from './stage.js';
+import { assertChecks, type StageContext, type StageReport } from './stage.js';
 import { SYSTEM_TITLE, SystemStage } from './system-stage.js';
 
 type DemoOptions = ValuesOf<typeof demo.options>;
@@ -133,13 +133,11 @@ async function runStages(
   return { mapreduce, result };
 }
 
-/** Prints the table of results. Throws an `INVARIANT` error if a check failed. */
+/** Prints the table of results. Throws unless every check has passed. */
 function conclude(reports: Reports, addresses: object, { output, nowMs }: StageContext): void {
   output.print(tableOf(Object.values(reports), output));
   const checks = Object.values(reports).flatMap((report) => report.checks);
-  const broken = checks.filter(({ holds }) => !holds).map(({ claim }) => claim);
-  if (broken.length > 0)
-    throw new ConclaveError('INVARIANT', `failed checks: ${broken.join('; ')}`);
+  assertChecks(checks);
   const { green } = output.colours;
   output.print(green(`${plural(checks.length, 'check')} passed in ${formatDuration(nowMs())}`));
   const stages = Object.entries(reports).map(([name, report]) => ({ name, ...report }));
