@@ -3,7 +3,9 @@
  * faults. The user injects faults and can inspect and check the client history. It has the same
  * replicas and checkers as `kv`.
  */
+
 import type { Scenario } from '../../sim/scenario.js';
+import { settingWithin } from '../settings.js';
 import { WATCHABLE } from '../watchable.js';
 import { kvScenarioWith } from './kv.js';
 import { labPlan } from './plan.js';
@@ -14,9 +16,9 @@ export const kvLab: Scenario = {
   ...kvScenarioWith((world) => {
     const number = (name: string): number => world.setting<number>(name);
     const settings = {
-      electionMillis: number('electionMillis'),
+      electionMillis: settingWithin(world, 'electionMillis', 1),
       operationsPerMinute: number('operationsPerMinute'),
-      readsPercent: number('readsPercent'),
+      readsPercent: settingWithin(world, 'readsPercent', 0, 100),
       snapshotBytes: number('snapshotBytes'),
     };
     return labPlan(settings, CLIENTS);

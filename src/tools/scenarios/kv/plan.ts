@@ -114,7 +114,7 @@ export interface LabSettings {
 /** The plan of an interactive run, with a steady workload and no random faults. */
 export function labPlan(settings: LabSettings, clients: number): KvPlan {
   const { operationsPerMinute, readsPercent, snapshotBytes } = settings;
-  const electionMinMicros = Math.max(1, settings.electionMillis) * MILLI;
+  const electionMinMicros = settings.electionMillis * MILLI;
   return {
     options: {
       ...DEFAULT_OPTIONS,
@@ -132,7 +132,7 @@ export function labPlan(settings: LabSettings, clients: number): KvPlan {
       burstsPercent: 0,
       thinkMicros: Math.ceil((clients * 60 * SECOND) / Math.max(1, operationsPerMinute)),
       keys: 2,
-      readsPercent: Math.min(100, readsPercent),
+      readsPercent,
       requestMicros: SECOND,
       timeoutMicros: 0,
       lockTtlMicros: 2 * SECOND,

@@ -7,10 +7,12 @@
  * shows an election without a winner after 20,000 messages as unfinished, and stops a curve if its
  * first ten elections are unfinished.
  */
+
 import type { RaftOptions } from '../../../../machines/raft/state.js';
 import { PLAIN_LINK } from '../../../runtime/router/link-settings.js';
 import { raftOptions } from '../../../store/replicas/options.js';
 import type { Scenario, ScenarioRun, World } from '../../sim/scenario.js';
+import { settingWithin } from '../settings.js';
 import { ElectionTrial } from './election-trial.js';
 
 /** The time that a message needs in addition to the configured latency, as between two threads. */
@@ -60,7 +62,7 @@ function start(world: World): ScenarioRun {
     nodes,
     options: optionsOf(world),
     delay: { kind: 'uniform', ...range },
-    dropPpm: Math.min(1_000_000, world.setting<number>('lossPpm')),
+    dropPpm: settingWithin(world, 'lossPpm', 0, 1_000_000),
     hasShortLogs: world.setting<boolean>('shortLogs'),
   });
   for (const name of trial.names) {
@@ -79,8 +81,8 @@ function start(world: World): ScenarioRun {
 }
 
 function optionsOf(world: World): RaftOptions {
-  const minMs = Math.max(1, world.setting<number>('timeoutFromMillis'));
-  const electionMs = [minMs, Math.max(minMs, world.setting<number>('timeoutToMillis'))] as const;
+  const minMs = settingWithin(world, 'timeoutFromMillis', 1);
+  const electionMs = [minMs, settingWithin(world, 'timeoutToMillis', minMs)] as const;
   if (world.setting<boolean>('plainRaft')) {
     const off = { preVote: false, checkQuorum: false, failureHints: false, leaseReads: false };
     const options = { ...off, staggeredElections: false };

@@ -3,8 +3,10 @@
  * user chooses the load, the options and an injected bug. It has the same nodes and checker as
  * `raft`, but no targeted faults.
  */
+
 import { DEFAULT_OPTIONS } from '../../../../machines/raft/state.js';
 import type { Scenario, World } from '../../sim/scenario.js';
+import { settingWithin } from '../settings.js';
 import { WATCHABLE } from '../watchable.js';
 import type { RaftPlan } from './plan.js';
 import { raftScenarioWith } from './raft.js';
@@ -42,7 +44,7 @@ export const raftLab: Scenario = {
 function planOf(world: World): RaftPlan {
   const number = (name: string): number => world.setting<number>(name);
   const flag = (name: string): boolean => world.setting<boolean>(name);
-  const electionMinMicros = Math.max(1, number('electionMillis')) * MILLI;
+  const electionMinMicros = settingWithin(world, 'electionMillis', 1) * MILLI;
   const operations = number('operationsPerMinute');
   const checkQuorum = flag('checkQuorum');
   return {
@@ -52,7 +54,7 @@ function planOf(world: World): RaftPlan {
       reserveMicros: 0,
       electionMinMicros,
       electionMaxMicros: 2 * electionMinMicros,
-      heartbeatMicros: Math.max(1, number('heartbeatMillis')) * MILLI,
+      heartbeatMicros: settingWithin(world, 'heartbeatMillis', 1) * MILLI,
       preVote: flag('preVote'),
       checkQuorum,
       leaseReads: flag('leaseReads') && checkQuorum,
@@ -60,16 +62,16 @@ function planOf(world: World): RaftPlan {
     },
     service: {
       snapshotEvery: number('snapshotEvery'),
-      snapshotBytes: Math.min(1 << 20, number('snapshotBytes')),
+      snapshotBytes: settingWithin(world, 'snapshotBytes', 0, 1 << 20),
     },
     load: {
       paceMicros: operations === 0 ? 0 : Math.ceil((CLIENTS * 60_000 * MILLI) / operations),
-      readsPercent: Math.min(100, number('readsPercent')),
+      readsPercent: settingWithin(world, 'readsPercent', 0, 100),
       transfers: false,
       membership: false,
       commandBytes: 0,
     },
-    members: Math.max(1, world.nodes - number('spares')),
+    members: world.nodes - settingWithin(world, 'spares', 0, world.nodes - 1),
     targetedFaults: [],
   };
 }

@@ -112,7 +112,7 @@ export function labPlan(
   { shards, joined, operationsPerMinute, electionMillis }: LabSettings,
   clients: number,
 ): ShardsPlan {
-  const electionMinMicros = Math.max(1, electionMillis) * MILLI;
+  const electionMinMicros = electionMillis * MILLI;
   return {
     shards,
     joined,
