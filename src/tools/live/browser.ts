@@ -14,7 +14,6 @@ import {
   setTimeout,
 } from '../../runtime/support/timers.js';
 import type { TraceEvent } from '../../runtime/trace/record.js';
-import type { HistoryOperation } from '../sim/history.js';
 import {
   type BrowserRequest,
   MESSAGE_BYTES_MAX,
@@ -97,8 +96,8 @@ export class Browser {
    * Sends the operations of the test clients. They are never dropped, because a missing operation
    * could make the checker report a false violation.
    */
-  operations(operations: readonly HistoryOperation[]): void {
-    if (this.#isWelcome) this.send({ type: 'operations', operations });
+  operations(message: Extract<ToPage, { type: 'operations' }>): void {
+    if (this.#isWelcome) this.send(message);
   }
 
   /** Sends a batch of events. `text` is the batch already serialized as a message. */

@@ -165,7 +165,7 @@ class LiveThread {
     this.#newOperations = [];
     for (const browser of this.#browsers.values()) {
       browser.events(now, events, text);
-      if (operations.length > 0) browser.operations(operations);
+      if (operations.length > 0) browser.operations(this.#clientsMessage(operations));
     }
     // Welcome new browsers only now, so that they receive exactly the events after this batch.
     this.#welcomeAll();
@@ -200,8 +200,17 @@ class LiveThread {
         hasCommands: commands !== undefined,
       },
       { type: 'events', now: this.#now, events: [...known, ...wrong] },
-      { type: 'operations', operations: this.#operations.all },
+      this.#clientsMessage(this.#operations.all),
     );
+  }
+
+  #clientsMessage(operations: readonly HistoryOperation[]) {
+    return { type: 'operations', operations, areRunning: this.#testClients !== undefined } as const;
+  }
+
+  #setTestClients(clients: TestClients | undefined): void {
+    this.#testClients = clients;
+    for (const browser of this.#browsers.values()) browser.operations(this.#clientsMessage([]));
   }
 
   #left(browser: number): void {
@@ -247,7 +256,7 @@ class LiveThread {
   /** Resolves with a status message when the latest test clients have deleted their keys. */
   #stopTestClients(): Promise<string> {
     this.#cleanup = this.#testClients?.stop() ?? this.#cleanup;
-    this.#testClients = undefined;
+    if (this.#testClients !== undefined) this.#setTestClients(undefined);
     return this.#cleanup;
   }
 
@@ -262,7 +271,7 @@ class LiveThread {
       this.#operations.add(operation);
       this.#newOperations.push(operation);
     };
-    this.#testClients = new TestClients({ port, now: () => clock.now(), onOperation });
+    this.#setTestClients(new TestClients({ port, now: () => clock.now(), onOperation }));
     return `started ${TEST_CLIENTS} test clients`;
   }
 

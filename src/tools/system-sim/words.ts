@@ -2,6 +2,7 @@
 
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
+import { durationText } from '../../runtime/chart-model/labels.js';
 import { builtInText } from '../../runtime/trace/readable-copy.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { CREATION } from '../../services/system/instance.js';
@@ -158,9 +159,9 @@ function effectTexts(effects: readonly Effect[]): string[] {
       );
     } else if (effect.type === 'setTimer' && effect.timer.to !== undefined) {
       const { event, to } = effect.timer;
-      texts.push(`will send ${eventText(event)} to ${to} in ${effect.micros / 1000} ms`);
+      texts.push(`will send ${eventText(event)} to ${to} in ${durationText(effect.micros / 1000)}`);
     } else if (effect.type === 'setTimer' && effect.timer.attempt === 'next') {
-      texts.push(`will try again in ${effect.micros / 1000} ms`);
+      texts.push(`will try again in ${durationText(effect.micros / 1000)}`);
     } else if (effect.type === 'sendToInvoke') {
       texts.push(`sends ${eventText(effect.event)} to the invoke ${effect.invoke.id}`);
     } else if (effect.type === 'emit') texts.push(`emits ${eventText(effect.event)}`);

@@ -17,12 +17,25 @@ test('page: Redis commands are shown with their arguments, however they are answ
 });
 
 test('page: shortened text keeps its distinguishing part', (t) => {
-  t.equal(shortened('set user:17 x', 12), 'set user:17');
-  t.equal(shortened('set user:17 x', 8), 'user:17');
-  t.equal(shortened('append clients:0:c x', 8), '…nts:0:c');
+  t.equal(shortened('set user:17 x', 12), 'set user:17…');
+  t.equal(shortened('set user:17 x', 8), '…ser:17…');
+  t.equal(shortened('append clients:0:c x', 8), '…ts:0:c…');
   t.equal(shortened('configuration 2', 9), 'config… 2');
   t.equal(shortened('client-1 #2', 8), '…1 #2');
-  t.equal(shortened('new session', 8), 'session');
+  t.equal(shortened('new session', 8), '…session');
   t.equal(shortened('conversation', 8), 'convers…');
+  t.equal(shortened('put café=dark roast', 10), 'café=dark…');
+  t.equal(shortened('put k0=a', 6), '…k0=a');
   t.end();
+});
+
+test('page: shortened text fits, and an ellipsis marks a missing end', async (t) => {
+  const texts = ['put café=dark roast', 'put a b=c', 'get a, put b=2', 'clock, time', 'set k v w'];
+  for (const text of texts) {
+    for (let letters = 5; letters < text.length; letters++) {
+      const label = shortened(text, letters);
+      const hasEnd = label.endsWith('…') || text.endsWith(label.split('…').at(-1) ?? '');
+      t.ok(label.length <= letters && label.includes('…') && hasEnd, `${text}: ${label}`);
+    }
+  }
 });

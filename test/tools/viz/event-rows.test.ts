@@ -25,7 +25,7 @@ test('events: they are shown as sentences, with heartbeats collapsed into one li
   t.ok(texts.includes('n1 sends to n2: “vote request, term 1”'));
   t.ok(texts.includes('n1 receives from n3: “vote granted, term 1”'));
   t.ok(texts.includes('n1 sends to n2: “entry 2”'));
-  t.ok(texts.includes('n1 clock jumps ahead by 60.0 s'));
+  t.ok(texts.includes('n1 clock jumps ahead by 1min'));
   const folds = rows.filter(({ count }) => count > 1);
   t.ok(folds.some(({ text, count }) => count > 50 && text === 'heartbeats from n1, and replies'));
   t.notOk(

@@ -177,7 +177,7 @@ test('live player: a failover under load has its exact time and rate', async (t)
   for (const event of unpackEvents(ring.take(() => undefined))) recording.add({ ...event, seq: 0 });
   const now = { recording, position: recording.length, time: 1_300_000 };
   t.ok(recording.length < 100, 'most steps are dropped');
-  t.equal(failoverOf(now, recording.actors)?.text, 'g1n2 was elected 42 ms after g1n1 went down');
+  t.equal(failoverOf(now, recording.actors)?.text, 'g1n2 was elected, 42 ms after g1n1 went down');
   t.equal(failoverOf({ recording, position: 3 }, recording.actors), undefined);
   t.equal(operationRate(now, recording.actors), 1_000);
   t.equal(operationRate({ ...now, time: 9_000_000 }, recording.actors), 0);
@@ -192,7 +192,7 @@ test('live player: a paused leader gives an election time, which outlasts its re
   recording.record(500_000, 'g1n1', { type: 'resume' });
   recording.record(510_000, 'g1n1', replica('follower', 0));
   const failover = failoverOf({ recording, position: recording.length }, recording.actors);
-  t.equal(failover?.text, 'g1n2 was elected 80 ms after g1n1 was paused');
+  t.equal(failover?.text, 'g1n2 was elected, 80 ms after g1n1 was paused');
 });
 
 test('live player: a gap between samples does not raise the rate', async (t) => {

@@ -42,7 +42,12 @@ export type ToPage =
   /** New events. `now` is the system's current time. */
   | { readonly type: 'events'; readonly now: Micros; readonly events: readonly TraceEvent[] }
   /** Operations of the checked clients. Each is sent when it starts and again when it ends. */
-  | { readonly type: 'operations'; readonly operations: readonly HistoryOperation[] }
+  | {
+      readonly type: 'operations';
+      readonly operations: readonly HistoryOperation[];
+      /** Whether those clients are running. The message is also sent when they start or stop. */
+      readonly areRunning: boolean;
+    }
   /** The result of the request with the same `id`. */
   | {
       readonly type: 'answer';

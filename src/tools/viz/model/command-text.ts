@@ -177,20 +177,24 @@ function wordText(word: Uint8Array): string {
 const FIRST_WORD_MIN = 4;
 
 /**
- * Shortens a label to `letters` characters. The second word is kept if possible, because it
- * distinguishes similar labels: `SET user:17 …` becomes the key or its end, `configuration 2`
- * becomes `config… 2`, and `client-1 #2` becomes `…1 #2`.
+ * Shortens a label to `letters` characters, always with an ellipsis. The second word is kept if
+ * possible, because it distinguishes similar labels: `SET user:17 x` keeps the key or its end,
+ * `configuration 2` becomes `config… 2`, and `client-1 #2` becomes `…1 #2`.
  */
 export function shortened(text: string, letters: number): string {
   if (text.length <= letters) return text;
-  const [first = '', second = ''] = text.split(/,? /);
-  if (second === '') return `${text.slice(0, letters - 1)}…`;
-  // An assignment such as `k0=a` is clear without its verb.
-  if (second.includes('=')) return shortened(second, letters);
+  const start = (words: string) => `${words.slice(0, letters - 1)}…`;
+  const [first = '', second = '', ...others] = text.split(/,? /);
+  if (second === '') return start(text);
+  if (second.includes('=')) {
+    // An assignment such as `k0=a` is clear without its verb. Its value may have spaces.
+    const assignment = text.slice(text.indexOf(second, first.length));
+    return assignment.length < letters ? `…${assignment}` : start(assignment);
+  }
+  if (others.length > 0) return `${shortened(`${first} ${second}`, letters - 1)}…`;
   const room = letters - second.length - 2;
-  if (first.length <= room + 1) return `${first} ${second}`;
   const number = /\D(\d+)$/.exec(first)?.[1];
   if (number !== undefined && number.length <= room) return `…${number} ${second}`;
   if (room >= FIRST_WORD_MIN) return `${first.slice(0, room)}… ${second}`;
-  return second.length <= letters ? second : `…${second.slice(1 - letters)}`;
+  return `…${second.slice(1 - letters)}`;
 }

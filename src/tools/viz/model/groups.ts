@@ -53,5 +53,6 @@ const SHORT: readonly (readonly [RegExp, string])[] = [
 
 /** Returns an actor's display name, at most 11 characters long. All views use it. */
 export function shortName(name: Address): string {
-  return SHORT.reduce((short, [long, letters]) => short.replace(long, letters), name).slice(0, 11);
+  const short = SHORT.reduce((text, [long, letters]) => text.replace(long, letters), name);
+  return short.length > 11 ? `${short.slice(0, 10)}…` : short;
 }

@@ -29,8 +29,6 @@ const EVENTS_MAX = 200_000;
 const LATE_MICROS = 450_000;
 /** How long a message is animated on screen, even if it took only microseconds. */
 const SHOWN_MS = 350;
-/** The checked clients count as stopped after this long without an operation. */
-const USED_MS = 1_500;
 /** After one of these events, a waiting message may be able to arrive. */
 const REPAIRS: ReadonlySet<TraceEvent['type']> = new Set(['fault', 'restart', 'resume']);
 /** A reliable message that no fault holds back arrives within this time. */
@@ -47,6 +45,8 @@ export interface LiveConnection {
   /** True if the user can start a demo MapReduce job. */
   readonly hasJob: boolean;
   readonly hasCommands: boolean;
+  /** True while the server runs its test clients. */
+  readonly hasTestClients?: boolean;
   /** See `Hello.takesEvents`. */
   readonly takesEvents?: boolean;
   readonly act: (action: SimAction) => void;
@@ -82,8 +82,6 @@ export class LivePlayer extends Playback {
   readonly #operations = new OperationLog();
   readonly #partitions = new PartitionMerger();
   #histories: Histories | undefined;
-  /** When the last client operation was received, on the browser's clock. */
-  #usedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LiveOptions) {
     super();
@@ -126,12 +124,6 @@ export class LivePlayer extends Playback {
     if (operations.length === 0) return;
     for (const operation of operations) this.#operations.add(operation);
     this.#histories = { kv: this.#operations.all };
-    this.#usedAtMs = this.#options.now();
-  }
-
-  /** True while the checked clients are running. */
-  get isUsed(): boolean {
-    return this.#options.now() - this.#usedAtMs < USED_MS;
   }
 
   override get clients(): readonly Address[] {

@@ -5,7 +5,7 @@ import { NO_GROUP } from '../../../../machines/shards/configuration.js';
 import { plural } from '../../../runtime/support/counts.js';
 import { listText } from '../../../runtime/support/list-of.js';
 import { hasCrashed } from './actor-state.js';
-import { groupsOf, groupTitle, shortName } from './groups.js';
+import { groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
 import { ignoredText } from './ignored-events.js';
 import { addedBy, totalOf } from './ledger-text.js';
 import { faultOf } from './picture-text.js';
@@ -44,6 +44,8 @@ export function nowText(
   if (broken?.isCodeError) return 'The run has stopped at an error in the code.';
   if (broken !== undefined) return `An invariant is violated: ${broken.name}.`;
   const groups = [...groupsOf(actors)].filter(([, names]) => {
+    // A replica that was down before the recording began has no known log.
+    if (names.every((name) => isReplicaOfStore(name) && faultOf(moment, name))) return true;
     return names.some((name) => logAt(moment, name) !== undefined && !hasStopped(moment, name));
   });
   for (const [prefix, names] of groups) {
@@ -125,7 +127,9 @@ function migrationText({ recording, position }: Moment): string | undefined {
       const isAtOwner = holders.some(({ gid, value }) => gid === owner && value === 'serving');
       // The controller, the old owner and the new owner each learn of a move at a different time.
       const gid = from?.context.peer ?? to?.gid ?? (isAtOwner ? NO_GROUP : owner);
-      return gid === NO_GROUP ? [] : [`shard ${shard} is moving to group ${gid}`];
+      // No group reports a shard whose owner is down, and such a shard does not move.
+      const isMoving = gid !== NO_GROUP && holders.length > 0;
+      return isMoving ? [`shard ${shard} is moving to group ${gid}`] : [];
     },
   );
   return moves.length > 1 ? `${moves.length} shards are moving between groups` : moves[0];

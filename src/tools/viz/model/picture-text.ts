@@ -5,10 +5,15 @@
 
 import type { Address } from '../../../../actors/ports.js';
 import type { MrWorkerContext } from '../../../../machines/mapreduce/mr-worker.js';
-import type { GroupOverview, ShardsOverview } from '../../../../machines/shards/overview.js';
+import type {
+  GroupOverview,
+  ShardHolder,
+  ShardsOverview,
+} from '../../../../machines/shards/overview.js';
 import type { AttemptPicture, TaskPicture } from '../../sim/pictures.js';
 import { hasCrashed } from './actor-state.js';
 import { canCommit, coordinatorAt, isIsolated, latestLeader, type Moment } from './reach.js';
+import { isServed } from './shard-placement.js';
 import { isWorker, tasksOf } from './tasks.js';
 
 type Fault = 'down' | 'paused' | 'stalled' | 'cut off' | 'unreachable';
@@ -70,6 +75,10 @@ function workerAt({ recording, position }: Moment, worker: Address): MrWorkerCon
 /** Says why a Raft group cannot commit, or else counts its faults. Empty for a healthy group. */
 export function troubleText(moment: Moment, names: readonly Address[]): string {
   if (!canCommit(moment, names)) {
+    const all = new Set(names.map((name) => faultOf(moment, name)));
+    if (all.size === 1 && !all.has(undefined)) return [...all].join();
+    // A server that the library started does not report its replicas.
+    if (!names.some((name) => moment.recording.actors.includes(name))) return 'not reported';
     const leader = latestLeader(moment, names)?.context.id;
     if (leader === undefined) return 'no leader';
     const fault = faultOf(moment, leader);
@@ -84,6 +93,14 @@ export function troubleText(moment: Moment, names: readonly Address[]): string {
 export function hasLeft({ recording, position }: Moment, names: readonly Address[]): boolean {
   const states = names.map((name) => recording.stateOf(name, position));
   return states.some((it) => it.hasStopped) && states.every(({ status }) => status === 'down');
+}
+
+/** True if the copy's group would serve the shard, but cannot commit. */
+export function isOffline(moment: Moment, holder: ShardHolder): boolean {
+  const { groups = [] } = moment.recording.shardsAt(moment.position) ?? {};
+  const { servers = [] } = groups.find(({ gid }) => gid === holder.gid) ?? {};
+  const isReported = servers.some((name) => moment.recording.actors.includes(name));
+  return isServed(holder) && isReported && !canCommit(moment, servers);
 }
 
 /** Empty for a group that is in the newest configuration. */

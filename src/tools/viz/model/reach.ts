@@ -13,7 +13,7 @@ import { hasEffect } from './links.js';
 import { keptLogOf, type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 import { isCoordinator } from './tasks.js';
-import { sentence } from './words.js';
+import { durationText, sentence } from './words.js';
 
 /** A position in a recording. */
 export interface Moment {
@@ -118,7 +118,7 @@ export function linkText({ recording, position }: Moment, a: Address, b: Address
     if (link.isCut) return `${to} receives nothing from ${from}`;
     const loss =
       link.dropPpm === 0 || isReliable ? '' : ` loses ${link.dropPpm / 10_000}% of messages`;
-    const delay = link.delayMicros === 0 ? '' : ` takes ${link.delayMicros / 1000} ms longer`;
+    const delay = link.delayMicros === 0 ? '' : ` takes ${durationText(link.delayMicros)} longer`;
     return `the link from ${from} to ${to}${[loss, delay].filter((it) => it !== '').join(' and')}`;
   };
   const words = [says(a, b), says(b, a)].filter((it) => it !== undefined);

@@ -305,6 +305,11 @@ export class Recording implements Recorder {
     return this.#links.at(position) ?? [];
   }
 
+  /** Yields the changes of the link faults up to and including the position, newest first. */
+  linkChangesBefore(position: number) {
+    return this.#links.backFrom(position);
+  }
+
   /** Returns the position after all events at or before the given time. */
   positionAt(time: Micros): number {
     return countWhile(this.#events.length, (at) => (this.#events[at] as TraceEvent).at <= time);

@@ -4,9 +4,11 @@ import { ConclaveError } from '../../../runtime/support/errors.js';
 import { type DrivenRun, readDriven } from '../../sim/index.js';
 import type { SharedRun } from './run-hash.js';
 import { scenarioOf } from './scenarios.js';
+import { abbreviate } from './system-text.js';
 
 const SEED = /^\d{1,19}$/;
 const HASH_CHARS = 200_000;
+const NAME_CHARS_SHOWN = 60;
 
 /**
  * Parses a fragment. Returns undefined if it names no scenario. Links are untrusted input, so
@@ -52,6 +54,14 @@ export function fromHash(text: string): SharedRun | undefined {
 export function drivenFrom(text: string): DrivenRun | undefined {
   const run = partsOf(text).get('run');
   return run === null ? undefined : readDriven(parse(run));
+}
+
+/** Explains why a fragment opens nothing. */
+export function unknownLink(text: string): ConclaveError {
+  const parts = partsOf(text);
+  const kind = ['story', 'level', 'topic'].find((it) => parts.has(it));
+  const name = abbreviate(kind === undefined ? text : (parts.get(kind) ?? ''), NAME_CHARS_SHOWN);
+  return new ConclaveError('INPUT', `there is no ${kind ?? 'view'} '${name}'`);
 }
 
 function partsOf(text: string): URLSearchParams {

@@ -4,10 +4,11 @@ import type { Address } from '../../../../actors/ports.js';
 import type { ShownController } from '../../../../actors/shards/controller-machine.js';
 import type { ShownGroup } from '../../../../actors/shards/group-machine.js';
 import { termAt } from '../../../../machines/raft/log-metadata.js';
-import type { GroupId } from '../../../../machines/shards/configuration.js';
+import { type GroupId, NO_GROUP } from '../../../../machines/shards/configuration.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 import { raftNodeOf, roleOf } from './raft-node.js';
+import { withOneServer } from './shard-placement.js';
 
 type Shown = ShownController | ShownGroup;
 
@@ -73,7 +74,9 @@ export class ThreadShards {
   #view(): ShardsOverview | undefined {
     if (this.#controller === undefined) return undefined;
     const { newest, complete } = this.#controller;
-    const groups = [...this.#groups.values()].sort((a, b) => a.gid - b.gid);
+    const unreported = newest.groups.filter(({ gid }) => !this.#groups.has(gid));
+    const inferred = unreported.map(({ gid }) => inferredGroup(gid, { newest, complete }));
+    const groups = [...this.#groups.values(), ...inferred].sort((a, b) => a.gid - b.gid);
     return {
       newest: newest.number,
       complete,
@@ -92,12 +95,28 @@ export class ThreadShards {
         return {
           shard,
           owner,
-          holders: found.map(({ gid, value, context }) => ({ gid, value, context })),
+          holders: withOneServer(found.map(({ gid, value, context }) => ({ gid, value, context }))),
           writes: this.#operations[shard] ?? 0,
         };
       }),
     };
   }
+}
+
+/**
+ * Describes a member that has sent no sample, because all its replicas are down. Once a
+ * configuration is complete, each group has exactly the shards that the controller gave it.
+ */
+function inferredGroup(
+  gid: GroupId,
+  { newest, complete }: Pick<ShownController, 'newest' | 'complete'>,
+): ShownGroup {
+  const context = { number: complete, peer: NO_GROUP, copy: 0, chunks: 0 };
+  const shards = newest.owners.flatMap((owner, shard) => {
+    const isHeld = owner === gid && complete === newest.number;
+    return isHeld ? [{ shard, value: 'serving' as const, context, operations: 0 }] : [];
+  });
+  return { type: 'group', gid, configuration: complete, shards };
 }
 
 /**

@@ -24,7 +24,8 @@ export function checkHistories(histories: Histories): Verdict {
     const model = models[name as keyof typeof models] as Model<unknown> | undefined;
     if (model === undefined) continue;
     const result = verify(history, model, { steps: STEPS_MAX, explain: true });
-    words.push(`${name}: ${history.length} operations, ${result.verdict}`);
+    const outcome = result.verdict === 'unknown' ? 'the check did not finish' : result.verdict;
+    words.push(`${name}: ${history.length} operations, ${outcome}`);
     if (result.verdict !== 'linearizable') isGood = false;
     if (result.verdict !== 'violation' || result.failure === undefined) continue;
     first ??= result.failure.failing;

@@ -42,6 +42,8 @@ const TIGHTER = ['keyless', 'tight', 'hintless'] as const;
 const KILL_LEADER = 'kill the leader';
 /** Matches the buttons that their own action replaces, as "kill" becomes "restart". */
 const TOGGLE = /^(kill|restart|pause|resume|isolate|reconnect|add|remove|(move to )?group \d.*)$/;
+/** Matches the buttons whose every click counts. On the others, a double click is one click. */
+const REPEATABLE = /^(propose|write|read|next stage|next message)$/;
 
 export class ActionsBar implements View {
   readonly #element = h('div', {
@@ -58,7 +60,8 @@ export class ActionsBar implements View {
     const ignoreStrayClick = (event: MouseEvent): void => {
       const label = (event.target as Element).closest<HTMLElement>('[data-do]')?.dataset['do'];
       // The first click of a double click may have put another button under the pointer.
-      if (event.detail > 1 && label !== pressed) event.stopPropagation();
+      const isRepeat = label === pressed && REPEATABLE.test(label ?? '');
+      if (event.detail > 1 && !isRepeat) event.stopPropagation();
       else pressed = label;
     };
     this.#element.addEventListener('click', ignoreStrayClick, true);
@@ -219,7 +222,7 @@ function storeFaults(app: App): HTMLElement[] {
     app.notify('All replies to your client are lost, until you press “heal all”.');
   };
   return [
-    h('span', { class: 'button-set' }, 'kill leader of', ...kills),
+    ...(kills.length === 0 ? [] : [h('span', { class: 'button-set' }, 'kill leader of', ...kills)]),
     ...restartButton(app),
     ...(app.picture === undefined ? [] : [actionButton('drop replies', undefined, drop)]),
     healButton(app),

@@ -1,7 +1,7 @@
 /** The input for sending Redis commands to a live store, and the buttons for checked clients. */
 import { LivePlayer } from '../model/live-player.js';
 import type { App, View } from './app.js';
-import { button, h, setText } from './dom.js';
+import { button, h, oneShotButton, setText } from './dom.js';
 
 export class CommandLine implements View {
   readonly #input = h('input', {
@@ -18,10 +18,10 @@ export class CommandLine implements View {
 
   constructor(app: App, parent: HTMLElement) {
     const toggle = (): void => {
-      const isOn = this.#player?.isUsed !== true;
+      const isOn = this.#player?.line?.hasTestClients !== true;
       app.act({ type: 'ask', request: { type: 'clients', isOn } });
     };
-    this.#clients = button('', toggle, { 'data-do': 'clients' });
+    this.#clients = oneShotButton('', toggle, { 'data-do': 'clients' });
     this.#check = button('Check linearizability', () => app.checkHistories(), {
       'data-do': 'check',
     });
@@ -51,7 +51,7 @@ export class CommandLine implements View {
   drawThrottled(): void {
     setText(
       this.#clients,
-      this.#player?.isUsed === true ? 'Stop test clients' : 'Start test clients',
+      this.#player?.line?.hasTestClients ? 'Stop test clients' : 'Start test clients',
     );
     this.#check.hidden = this.#player?.histories === undefined;
   }

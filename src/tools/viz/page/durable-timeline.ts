@@ -1,4 +1,5 @@
 /** The history of the open instance, newest step first, and the details of the selected step. */
+import { durationText } from '../../../runtime/chart-model/labels.js';
 import type { ShownHistory, ShownStep } from '../live/durable-protocol.js';
 import { button, h, set, setText } from './dom.js';
 
@@ -114,10 +115,10 @@ function timeText(ms: number): string {
   return new Date(ms).toLocaleString('sv-SE');
 }
 
-/** Turns `xstate.after.500.(machine).paying` into `after 500 ms in paying`. */
+/** Turns `xstate.after.500.(machine).paying` into `after 500ms in paying`. */
 export function timerText(event: string): string {
   const [, delay, state] =
     /^xstate\.after\.(\d+\.\d+|[^.]+)\.(?:\(machine\)\.)?(.+)$/.exec(event) ?? [];
   if (delay === undefined) return event;
-  return `after ${delay}${Number.isNaN(Number(delay)) ? '' : ' ms'} in ${state}`;
+  return `after ${Number.isNaN(Number(delay)) ? delay : durationText(Number(delay))} in ${state}`;
 }

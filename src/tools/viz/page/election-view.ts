@@ -20,6 +20,7 @@ import {
   VARIANTS,
 } from '../model/election-curve.js';
 import { ELECTIONS_HASH } from '../model/shared-moment.js';
+import { runFragment, WITH_TOKEN } from './address.js';
 import type { App, View } from './app.js';
 import { termColour } from './colours.js';
 import { button, byId, checkbox, h, set, setText } from './dom.js';
@@ -63,14 +64,14 @@ export class ElectionView implements View {
   constructor(app: App) {
     this.#app = app;
     this.#toggle.addEventListener('click', () => {
-      location.hash = this.#section.hidden ? ELECTIONS_HASH : '';
+      location.hash = this.#section.hidden ? ELECTIONS_HASH : runFragment();
     });
     window.addEventListener('hashchange', () => this.followAddress());
   }
 
   /** A live system or a trace would be lost by leaving its address. */
   reset(app: App): void {
-    this.#toggle.hidden = app.simulated === undefined;
+    this.#toggle.hidden = app.simulated === undefined || WITH_TOKEN.test(location.hash);
   }
 
   /** Opens or closes the view, as the address says. */

@@ -32,17 +32,13 @@ export function openLevel(app: App, level: Level): void {
   });
 }
 
-/** Opens the level in a URL fragment. Returns false if the fragment has no valid level. */
+/** Opens the level in a URL fragment. Returns false if the fragment names no known level. */
 export function openLinkedLevel(app: App, hash: string): boolean {
-  let isOpen = false;
-  app.attempt(() => {
-    const player = levelFromHash(hash);
-    if (player === undefined) return;
-    app.show(player);
-    showMoment(app, hash);
-    isOpen = true;
-  });
-  return isOpen;
+  const player = levelFromHash(hash);
+  if (player === undefined) return false;
+  app.show(player);
+  showMoment(app, hash);
+  return true;
 }
 
 export class LevelView implements View {

@@ -1,5 +1,5 @@
 /** The bar above a system on threads: its groups, its servers, and the latest election time. */
-import { failoverOf } from '../model/failover.js';
+import { type Failover, failoverOf, isOutdated } from '../model/failover.js';
 import {
   groupsOf,
   groupTitle,
@@ -62,21 +62,27 @@ export class LiveBar implements View {
     const failovers = [...groupsOf(actorsShown(app)).values()].flatMap(
       (it) => failoverOf(player, it) ?? [],
     );
-    const { position = 0, text = '' } = failovers.sort((a, b) => b.position - a.position)[0] ?? {};
+    const [latest] = failovers.sort((a, b) => b.position - a.position);
+    const { position = 0, text = '' } = latest ?? {};
     const isRecent = player.time < player.recording.timeOf(position) + FAILOVER_MICROS;
-    if (tab === 'raft') setText(this.#failover, latestFailover(app, text));
+    if (tab === 'raft') setText(this.#failover, latestFailover(app, latest));
     else setText(this.#failover, isRecent ? text : '');
   }
 }
 
 /** Stores the latest election time, because a reload or a full recording loses its events. */
-function latestFailover(app: App, measured: string): string {
+function latestFailover(app: App, measured: Failover | undefined): string {
   const { player } = app;
   if (!(player instanceof LivePlayer) || player.line === undefined || !player.isAtEnd)
-    return measured;
-  const key = `conclave-failover ${player.header.seed} ${focusedGroup(app).prefix}`;
-  if (measured !== '') remember(key, measured, 'sessionStorage');
-  return measured || (remembered(key, 'sessionStorage') ?? '');
+    return measured?.text ?? '';
+  const { prefix, names } = focusedGroup(app);
+  const key = `conclave-election ${player.header.seed} ${prefix}`;
+  if (measured !== undefined) {
+    remember(key, JSON.stringify(measured), 'sessionStorage');
+    return measured.text;
+  }
+  const stored: Partial<Failover> = JSON.parse(remembered(key, 'sessionStorage') ?? '{}');
+  return isOutdated(player, names, stored.term) ? '' : (stored.text ?? '');
 }
 
 function serverChip(server: string, away: readonly string[]): HTMLElement {

@@ -5,6 +5,7 @@
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import { Attempts } from '../model/attempts.js';
 import { groupPrefix } from '../model/groups.js';
+import { isOffline } from '../model/picture-text.js';
 import { isCoordinator, tasksOf } from '../model/tasks.js';
 import { operationRate } from '../model/throughput.js';
 import type { App } from './app.js';
@@ -99,10 +100,12 @@ export function liveStorePicture(app: App): HTMLElement {
 /** In a store with few shards, a shard has the same place in every group. */
 function shardCells(app: App, { shards }: ShardsOverview, gid: number): HTMLElement {
   const cells = shards.map(({ shard, holders }) => {
-    const { value = 'absent' } = holders.find((it) => it.gid === gid) ?? {};
-    if (value === 'absent') return h('span');
+    const holder = holders.find((it) => it.gid === gid);
+    if (holder === undefined) return h('span');
+    const { value } = holder;
+    const meaning = isOffline(app.player, holder) ? 'offline' : MEANINGS[value];
     const id = `shard ${shard} in ${gid}`;
-    const title = `Shard ${shard} in group ${gid}: ${MEANINGS[value]}`;
+    const title = `Shard ${shard} in group ${gid}: ${meaning}`;
     return h(
       'button',
       { class: `copy ${value}`, 'data-id': id, title, ...selects(app, { type: 'shard', shard }) },

@@ -31,6 +31,7 @@ export class LiveSource implements LiveConnection {
   hasJob = false;
   hasCommands = false;
   takesEvents = false;
+  hasTestClients = false;
   state: ConnectionState = 'disconnected';
   readonly #app: App;
   readonly #token: string;
@@ -81,6 +82,8 @@ export class LiveSource implements LiveConnection {
         break;
       case 'operations':
         this.#player?.addOperations(message.operations);
+        this.hasTestClients = message.areRunning;
+        this.#app.changed();
         break;
       case 'answer':
         this.#waiting.get(message.id)?.(message);

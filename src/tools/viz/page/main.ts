@@ -3,12 +3,8 @@
  * workers run this script too, so no module may use the DOM as it loads.
  */
 
-import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemSearch } from '../model/build-status.js';
 import { emptyPlayer } from '../model/live-player.js';
-import { initialSetup, Player } from '../model/player.js';
-import { isOwnScenario } from '../model/scenarios.js';
-import { fromHash } from '../model/share.js';
 import { ActionsBar } from './actions-bar.js';
 import { WITH_TOKEN } from './address.js';
 import { Answers } from './answers.js';
@@ -30,20 +26,19 @@ import { isRaftKey, KEY_HELP, listen } from './keyboard.js';
 import { legendView } from './legend-view.js';
 import { LevelView } from './level-view.js';
 import { LiveBar } from './live-bar.js';
-import { LiveSource } from './live-source.js';
 import { LogsView } from './logs-view.js';
 import { installMenu } from './menu.js';
-import { showMoment } from './moment.js';
+import { followAddress } from './navigation.js';
 import { nowView } from './now-view.js';
 import { chartTabView, installOwnCode } from './own-code-page.js';
 import { enlargingView } from './panes.js';
 import { PictureView } from './picture-view.js';
 import { installPointerFocus } from './pointer-focus.js';
 import { promptView } from './prompt-view.js';
-import { resume, type SavedRun, savedRun, saveRunBeforeReload, wasEdited } from './resume.js';
+import { saveRunBeforeReload, wasEdited } from './resume.js';
 import { runEndView } from './run-end-view.js';
 import { SearchBar, searchRaft, serveSearch } from './search-bar.js';
-import { loadServedTrace, SetupView, showEmbeddedTrace } from './setup-view.js';
+import { SetupView } from './setup-view.js';
 import { ShardsView } from './shards-view.js';
 import { SpaceTimeView } from './space-time-view.js';
 import { StatsView } from './stats-view.js';
@@ -52,7 +47,7 @@ import { installSystem, searchListener } from './system-page.js';
 import { SystemView } from './system-view.js';
 import { installTabs } from './tabs.js';
 import { installTheme } from './theme.js';
-import { openNamedTopic, TopicsView } from './topics-view.js';
+import { TopicsView } from './topics-view.js';
 import { Transport } from './transport.js';
 import { BrokenView } from './violation-view.js';
 import { whyView } from './why-view.js';
@@ -62,17 +57,6 @@ const LOADS_EVENTS = /^#(t|trace)=[0-9a-f]{32}$/;
 const NO_TOKEN =
   'This is the address of a running system, but its token is missing or incomplete. Open the ' +
   'whole URL that the server printed when it started, including the part after the #.';
-
-function openRun(status: HTMLElement): Player {
-  try {
-    const shared = fromHash(location.hash.slice(1));
-    if (shared !== undefined) return new Player(shared.setup, shared.driven);
-  } catch (error) {
-    status.textContent = `The link cannot be opened: ${messageOf(error)}`;
-    status.classList.add('shown');
-  }
-  return new Player(initialSetup());
-}
 
 function installHelp(): () => void {
   const rows = KEY_HELP.map(([key, what]) =>
@@ -98,10 +82,8 @@ function installHelp(): () => void {
   };
 }
 
-function start(saved: SavedRun | undefined): App {
-  const status = byId('status');
-  const opensLater = saved !== undefined || LOADS_EVENTS.test(location.hash);
-  const app = new App(opensLater ? emptyPlayer() : openRun(status), status);
+function start(): App {
+  const app = new App(emptyPlayer(), byId('status'));
   const showHelp = installHelp();
   byId('help').addEventListener('click', showHelp);
   installTheme(byId('theme'), () => app.changed());
@@ -149,35 +131,9 @@ function start(saved: SavedRun | undefined): App {
   installMenu(byId('menu-button'), byId('menu'));
   installPointerFocus();
   listen(app, stories, showHelp);
-  window.addEventListener('hashchange', () => {
-    app.attempt(() => {
-      if (stories.openNamed(app, location.hash) || openNamedTopic(app, location.hash)) return;
-      const shared = fromHash(location.hash.slice(1));
-      if (shared === undefined) return;
-      app.open(shared.setup, shared.driven);
-      showMoment(app, location.hash.slice(1));
-    });
-  });
-  openAddress(app, stories, saved);
+  followAddress(app, stories);
   elections.followAddress();
   return app;
-}
-
-function openAddress(app: App, stories: StoryView, saved: SavedRun | undefined): void {
-  const isMotionReduced = matchMedia('(prefers-reduced-motion: reduce)').matches;
-  // The fragment names a live system, a served trace, a story or a moment of a run.
-  const token = /^#trace=([0-9a-f]{32})$/.exec(location.hash)?.[1];
-  const liveToken = /^#t=([0-9a-f]{32})$/.exec(location.hash)?.[1];
-  const embedded = document.querySelector('script#trace')?.textContent;
-  if (saved !== undefined) resume(app, saved);
-  else if (embedded && location.hash === '') app.attempt(() => showEmbeddedTrace(app, embedded));
-  else if (liveToken !== undefined) new LiveSource(app, liveToken);
-  else if (token !== undefined) void loadServedTrace(app, token);
-  else if (openNamedTopic(app, location.hash)) stories.offerLesson(app);
-  else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
-    app.play(!isMotionReduced && !location.hash.includes('run='));
-    if (location.hash === '' && !isOwnScenario(initialSetup().scenario)) stories.offerLesson(app);
-  }
 }
 
 async function openPage(): Promise<void> {
@@ -199,8 +155,8 @@ async function openPage(): Promise<void> {
   else if (problem !== undefined) showPlaceholder(problem);
   else {
     const isWatched = own?.version !== undefined || document.getElementById('reloader') !== null;
-    const app = start(isWatched ? savedRun() : undefined);
-    if (isWatched) saveRunBeforeReload(app);
+    const app = start();
+    saveRunBeforeReload(app);
     // The built-in Raft needs no search until the user edits it.
     const bar = isWatched && (own !== undefined || wasEdited()) ? new SearchBar(app) : undefined;
     if (bar !== undefined && own?.system === undefined) searchRaft(bar, own?.code);

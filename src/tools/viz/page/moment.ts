@@ -15,6 +15,7 @@ import {
   type SharedMoment,
 } from '../model/shared-moment.js';
 import { levelHash } from '../stories/levels.js';
+import { setRunFragment } from './address.js';
 import { type App, type Selection, SPEEDS } from './app.js';
 import { byId } from './dom.js';
 
@@ -30,6 +31,7 @@ export async function share(app: App): Promise<void> {
   const hash = hashOf(app);
   if (hash === undefined) return;
   history.replaceState(null, '', `#${hash}`);
+  setRunFragment(hash);
   const reach = isOwnScenario(app.simulated?.setup.scenario) ? OWN_CODE_REACH : reachText(location);
   try {
     await navigator.clipboard.writeText(location.href);

@@ -14,6 +14,7 @@ import {
   showsLog,
 } from '../model/raft-node.js';
 import { configurationAround, type Moment } from '../model/reach.js';
+import { abbreviate } from '../model/system-text.js';
 import { isWorker } from '../model/tasks.js';
 import { valueOfX } from '../stories/lesson-value.js';
 import type { App } from './app.js';
@@ -142,7 +143,7 @@ export class NodeFigure {
     if (role === undefined) {
       // The actor's last state, such as `running`, would contradict the pause.
       if (state.status === 'paused') return isWorker(this.#actor) ? 'stalled' : 'paused';
-      return ledgerLabel(state.snapshot) ?? stateText(state.value ?? 'starting').slice(0, 26);
+      return ledgerLabel(state.snapshot) ?? abbreviate(stateText(state.value ?? 'starting'), 26);
     }
     const paused = state.status === 'paused' ? 'paused ' : '';
     const name = role === 'preCandidate' ? 'pre-vote' : role;

@@ -1,8 +1,11 @@
 /** Draws client operations in the space–time diagram, as bars from call to return. */
+
 import type { HistoryOperation } from '../../sim/index.js';
 import { operationKey } from '../live/operation-log.js';
+import { durationText } from '../model/words.js';
 import type { App } from './app.js';
 import type { Pen } from './canvas.js';
+import { fitted, LABEL_PIXELS } from './space-time-labels.js';
 import type { TimeAxis } from './time-axis.js';
 
 const NANOS = 1000;
@@ -72,13 +75,10 @@ function drawBar(pen: Pen, bar: Bar, isFailing: boolean): void {
   context.setLineDash([]);
   if (height < TEXT_HEIGHT_MIN || x2 - x1 < 34) return;
   context.save();
-  context.beginPath();
-  context.rect(x1, y, x2 - x1 - 2, height);
-  context.clip();
-  context.font = '11px system-ui, sans-serif';
+  context.font = `${LABEL_PIXELS}px system-ui, sans-serif`;
   context.textAlign = 'left';
   context.fillStyle = pen.colour('--ink');
-  context.fillText(`${op} ${key}`, x1 + 4, y + height / 2 + 4);
+  context.fillText(fitted(`${op} ${key}`, '', x2 - x1 - 6), x1 + 4, y + height / 2 + 4);
   context.restore();
 }
 
@@ -87,7 +87,7 @@ export function operationText(operation: HistoryOperation): string {
   const written = value === undefined || value === null ? '' : ` ${JSON.stringify(value)}`;
   const asked = `${client}: ${op} ${key}${written}`;
   if (result === null || times.return === null) return `${asked} → outcome unknown`;
-  const took = `${((times.return - times.call) / 1_000_000).toFixed(0)} ms`;
+  const took = durationText((times.return - times.call) / 1000);
   if (!result.ok) return `${asked} → ${result.error ?? 'refused'}, ${took}`;
   const got = op === 'get' ? JSON.stringify(result.value ?? null) : 'done';
   return `${asked} → ${got}, ${took}`;

@@ -18,3 +18,7 @@ export function remember(key: string, value: string, storage: StorageName = 'loc
     // Without storage, the next visit starts with the defaults.
   }
 }
+
+export function forget(key: string, storage: StorageName): void {
+  if (remembered(key, storage) !== null) window[storage].removeItem(key);
+}

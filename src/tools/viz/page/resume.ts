@@ -1,18 +1,23 @@
-/** Carries the open run across a reload of the playground, and repeats it on the edited code. */
+/**
+ * Carries the open run across a reload and the browser's Back button. In the playground, it repeats
+ * the run on the edited code.
+ */
 
 import { BEFORE_RELOAD } from '../model/build-status.js';
 import { Player, type Setup } from '../model/player.js';
 import { type RepeatableRun, repeatableRun, rerun } from '../model/rerun.js';
+import { toHash } from '../model/run-hash.js';
 import { isSystemScenario, loadedSystem } from '../model/scenarios.js';
 import type { SharedMoment } from '../model/shared-moment.js';
 import { STORIES } from '../stories/index.js';
 import { LevelPlayer } from '../stories/level.js';
 import { LEVELS } from '../stories/levels.js';
 import { StoryRun } from '../stories/story-run.js';
+import { runFragment, setAddress, setRunFragment } from './address.js';
 import type { App } from './app.js';
 import { momentOf, restoreMoment } from './moment.js';
+import { forget, remember, remembered } from './preferences.js';
 
-const KEY = 'conclave-run';
 const EDITED = 'conclave-edited';
 
 export interface SavedRun {
@@ -27,8 +32,13 @@ export interface SavedRun {
   readonly speed: number;
   /** False if the user has reloaded the page. */
   readonly isAfterEdit: boolean;
-  /** The page's address. Its path differs from that of any other playground on the same port. */
-  readonly address: string;
+  /** The fragment that names the run. It differs from the address in the election view. */
+  readonly fragment: string;
+}
+
+/** The path differs from that of any other playground on the same port. */
+function keyOf(fragment = location.hash.slice(1)): string {
+  return `conclave-run ${location.pathname}#${fragment}`;
 }
 
 /**
@@ -37,42 +47,49 @@ export interface SavedRun {
  */
 let cutShort: { readonly session: Player['session']; readonly saved: SavedRun } | undefined;
 
+/** Saves the open run for the next visit of this fragment, unless the fragment restores it. */
+export function saveRun(app: App, fragment: string, { isAfterEdit = false } = {}): void {
+  const { simulated: player, story, isPlaying, speed } = app;
+  forget(keyOf(fragment), 'sessionStorage');
+  if (player === undefined) return;
+  const { setup, session } = player;
+  const hasActions = story === undefined ? session.actions.length > 0 : !story.isUnmodified;
+  const isInAddress = !hasActions && fragment === runFragment() && loadedSystem() === undefined;
+  if (isInAddress && !isAfterEdit) return;
+  const current = {
+    setup,
+    driven: repeatableRun(player),
+    story: story && { id: story.story.id, part: story.at, isUnmodified: story.isUnmodified },
+    level: app.level?.id,
+    moment: momentOf(app),
+    isFinished: player.isOver && (player.test !== undefined || setup.isCalm !== true),
+    // The run must reach its question again.
+    isPlaying: isPlaying || (player.isAtEnd && player.question !== undefined),
+    speed,
+  };
+  const run = cutShort?.session === session ? cutShort.saved : current;
+  const saved: SavedRun = { ...run, isAfterEdit, fragment: runFragment() };
+  remember(keyOf(fragment), JSON.stringify(saved), 'sessionStorage');
+}
+
 export function saveRunBeforeReload(app: App): void {
   let isAfterEdit = false;
-  const save = (): void => {
-    const { simulated: player, story, isPlaying, speed } = app;
-    if (player === undefined) return;
-    const { setup, session } = player;
-    const current = {
-      setup,
-      driven: repeatableRun(player),
-      story: story && { id: story.story.id, part: story.at, isUnmodified: story.isUnmodified },
-      level: app.level?.id,
-      moment: momentOf(app),
-      isFinished: player.isOver && (player.test !== undefined || setup.isCalm !== true),
-      // The run must reach its question again.
-      isPlaying: isPlaying || (player.isAtEnd && player.question !== undefined),
-      speed,
-    };
-    const saved = cutShort?.session === session ? cutShort.saved : current;
-    sessionStorage.setItem(KEY, JSON.stringify({ ...saved, isAfterEdit, address: location.href }));
-  };
+  const save = (): void => saveRun(app, location.hash.slice(1), { isAfterEdit });
   window.addEventListener(BEFORE_RELOAD, () => {
     sessionStorage.setItem(EDITED, 'true');
     isAfterEdit = true;
     save();
   });
-  // The address does not have the events that the user has sent to a system.
-  if (loadedSystem() !== undefined) window.addEventListener('pagehide', save);
+  window.addEventListener('pagehide', save);
 }
 
-/** Only for a page that reloads. Any other copy may be in a frame that has no access to storage. */
+/** Returns the run that this tab has saved for the current address. */
 export function savedRun(): SavedRun | undefined {
-  const text = sessionStorage.getItem(KEY);
+  const text = remembered(keyOf(), 'sessionStorage');
   const saved: SavedRun | undefined = text === null ? undefined : JSON.parse(text);
   // An edit can turn a Raft into a system, which cannot repeat the Raft's run.
   const isPossible = loadedSystem() === undefined || isSystemScenario(saved?.setup.scenario);
-  return isPossible && saved?.address === location.href ? saved : undefined;
+  return isPossible ? saved : undefined;
 }
 
 /** Whether a save has reloaded this tab. */
@@ -99,7 +116,12 @@ export function resume(app: App, saved: SavedRun): void {
     restoreMoment(app, atSameTime(player, saved.moment));
     app.play(saved.isPlaying);
   }
-  sessionStorage.removeItem(KEY);
+  forget(keyOf(), 'sessionStorage');
+  setRunFragment(saved.fragment);
+  const hasLeftStory = saved.story !== undefined && story === undefined;
+  if (hasLeftStory && location.hash === `#${saved.fragment}`) {
+    setAddress(toHash({ setup: saved.setup, driven: undefined }));
+  }
   const skipped = refused === 0 ? '' : ` Actions that are no longer possible: ${refused}.`;
   const news = saved.isAfterEdit ? 'Replayed the run with your edit.' : 'Restored your run.';
   app.notify(news + skipped);

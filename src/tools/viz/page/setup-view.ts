@@ -8,9 +8,11 @@ import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
 import { readDriven, SCENARIOS, type Setting } from '../../sim-api/index.js';
 import { USER_SYSTEM } from '../model/describer.js';
 import { LivePlayer } from '../model/live-player.js';
+import type { Playback } from '../model/playback.js';
 import { initialSetup, Player, type Setup } from '../model/player.js';
 import { toHash } from '../model/run-hash.js';
 import { isOwnScenario, isSystemScenario, SYSTEM, scenarioOf } from '../model/scenarios.js';
+import { bootstrapEndOf } from '../model/shard-placement.js';
 import { setAddress } from './address.js';
 import type { App, View } from './app.js';
 import { button, byId, checkbox, dialogButtons, h, setText, showPlaceholder } from './dom.js';
@@ -93,10 +95,19 @@ export class SetupView implements View {
       row('internal scenario', internal),
       row('injected bug', bug),
     );
-    const onsubmit = () => {
-      app.open(read());
-      if (app.simulated !== undefined)
-        setAddress(toHash({ setup: app.simulated.setup, driven: undefined }));
+    const problem = h('p', { class: 'problem', role: 'alert' });
+    const onsubmit = (event: Event) => {
+      const entered = read();
+      try {
+        app.show(new Player(entered));
+      } catch (error) {
+        // The dialog stays open, so that the user can correct the value.
+        event.preventDefault();
+        setText(problem, `The run cannot start: ${messageOf(error)}.`);
+        problem.scrollIntoView({ block: 'nearest' });
+        return;
+      }
+      setAddress(toHash({ setup: entered, driven: undefined }));
       app.play(true);
       // The dialog would return the focus to its opener, which Space would then press again.
       this.#dialog.close();
@@ -111,6 +122,7 @@ export class SetupView implements View {
         !isSystemScenario(name) && row('scenario', common),
         ...rows,
         !isOwnScenario(name) && advanced,
+        problem,
         dialogButtons(
           button('Cancel', () => this.#dialog.close()),
           h('button', { type: 'submit', class: 'primary' }, 'Start'),
@@ -256,7 +268,7 @@ function openTrace(app: App, text: string): void {
     const title = 'worker thread trace';
     const player = new LivePlayer({ title, header, now: () => performance.now() });
     player.addEvents(events, 0);
-    player.seek(player.startTime);
+    seekToOpening(player);
     app.show(player);
     // An address cannot hold these events, but it must not name the previous run.
     setAddress('');
@@ -281,6 +293,13 @@ function openTrace(app: App, text: string): void {
       : `This version diverges from the trace at event ${differs}. ` +
           'To see the recorded run, open the file with the release that wrote it.',
   );
-  player.seek(0);
+  seekToOpening(player);
   app.changed();
+}
+
+/** Seeks to the start of a trace. A sharded store has nothing to show until it has its shards. */
+function seekToOpening(player: Playback): void {
+  const position = bootstrapEndOf(player.recording);
+  if (position === undefined) player.seek(player.startTime);
+  else player.seekPosition(position);
 }

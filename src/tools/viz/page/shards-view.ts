@@ -1,6 +1,8 @@
 /** The Shards tab: a row per shard, a column per group, and each shard's write rate. */
 import type { ShardOverview, ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { ShardValue } from '../../../../machines/shards/shard.js';
+import { isOffline } from '../model/picture-text.js';
+import { canCommit } from '../model/reach.js';
 import type { App, View } from './app.js';
 import { h } from './dom.js';
 
@@ -49,7 +51,8 @@ export class ShardsView implements View {
       return (writes - (before?.shards[shard]?.writes ?? 0)) / seconds;
     });
     const selected = app.selection.type === 'shard' ? app.selection.shard : -1;
-    const key = JSON.stringify([overview, loads, selected]);
+    const halted = overview.groups.map(({ servers }) => !canCommit(app.player, servers));
+    const key = JSON.stringify([overview, loads, selected, halted]);
     if (key === this.#drawn) return;
     this.#drawn = key;
     const focused = this.#element.contains(document.activeElement);
@@ -75,7 +78,7 @@ function contentOf(
       'tr',
       { class: it.shard === selected ? 'selected' : '', onclick: choose },
       h('th', { scope: 'row' }, h('button', { type: 'button' }, `shard ${it.shard}`)),
-      ...groups.map(({ gid }) => cell(it, gid)),
+      ...groups.map(({ gid }) => cell(app, it, gid)),
       h(
         'td',
         { class: 'load' },
@@ -105,9 +108,10 @@ function contentOf(
   ];
 }
 
-function cell({ holders, owner }: ShardOverview, gid: number): HTMLElement {
+function cell(app: App, { holders, owner }: ShardOverview, gid: number): HTMLElement {
   const holder = holders.find((it) => it.gid === gid);
   if (holder === undefined) return h('td', {}, owner === gid ? 'owner' : '');
+  if (isOffline(app.player, holder)) return h('td', {}, 'offline');
   const { value, context } = holder;
   const chunks = value === 'installing' ? `, ${context.chunks} chunks` : '';
   return h('td', {}, h('span', { class: `shard-state ${value}` }, `${WORDS[value]}${chunks}`));

@@ -13,7 +13,7 @@ import { textWidth } from './text-width.js';
 import { GUTTER, type TimeAxis } from './time-axis.js';
 
 const TICK_PIXELS = 100;
-const LABEL_PIXELS = 11;
+export const LABEL_PIXELS = 11;
 /** The space that a state's name leaves free in its part of the line. */
 const LABEL_GAP = 6;
 /** Many steps of a busy actor change no state, so the search for the last change needs a limit. */
@@ -66,7 +66,7 @@ export function drawStates(
 }
 
 /** Returns the whole text if it fits, and otherwise as much of the short one as fits. */
-function fitted(whole: string, short: string, pixels: number): string {
+export function fitted(whole: string, short: string, pixels: number): string {
   const fits = (text: string): boolean => textWidth(text, LABEL_PIXELS) <= pixels;
   let text = fits(whole) ? whole : short || whole;
   while (text !== '' && !fits(text)) text = text.length > 2 ? `${text.slice(0, -2)}…` : '';

@@ -8,7 +8,7 @@ import type {
 import type { ShardValue } from '../../../../machines/shards/shard.js';
 import type { Hop, StorePicture } from '../../sim/pictures.js';
 import { shortName } from '../model/groups.js';
-import { faultOf, membershipText, troubleText } from '../model/picture-text.js';
+import { faultOf, isOffline, membershipText, troubleText } from '../model/picture-text.js';
 import { canCommit, nodeAt } from '../model/reach.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
@@ -180,7 +180,7 @@ function shardPart(
   app: App,
   picture: StorePicture,
   { shard, holders }: ShardOverview,
-  { gid, servers }: GroupOverview,
+  { gid }: GroupOverview,
 ) {
   const holder = holders.find((it) => it.gid === gid);
   if (holder === undefined) return h('span');
@@ -208,7 +208,7 @@ function shardPart(
   };
   // A copy stays in the state `deleting` long after its data is gone.
   const word = app.story?.hides('chart') || value === 'deleting' ? MEANINGS[value] : value;
-  const state = word === 'serving' && !canCommit(app.player, servers) ? 'offline' : word;
+  const state = word === 'serving' && isOffline(app.player, holder) ? 'offline' : word;
   return h(
     'button',
     { class: `copy ${value}`, ...links, ...selects(app, { type: 'shard', shard }) },

@@ -5,7 +5,7 @@
  */
 
 import type { ScenarioRequest } from '../../sim/scenario.js';
-import { DEFAULT_SETUP, initialSetup, type Setup } from '../model/player.js';
+import { DEFAULT_SETUP, initialSetup, Player, type Setup } from '../model/player.js';
 import { loadedRaft } from '../model/scenarios.js';
 import { courseOf, EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from '../stories/courses.js';
 import { setAddress } from './address.js';
@@ -119,7 +119,7 @@ function offeredTopics(): readonly Topic[] {
 /** Opens the tab in a URL fragment. Returns false if the fragment names none. */
 export function openNamedTopic(app: App, hash: string): boolean {
   const topic = offeredTopics().find(({ id }) => hash === `#topic=${id}`);
-  if (topic !== undefined) choose(app, topic);
+  if (topic !== undefined) openTopic(app, topic);
   return topic !== undefined;
 }
 
@@ -130,14 +130,19 @@ export function openTopicOf(app: App, setup: Setup): void {
   choose(app, topic as Topic);
 }
 
-function choose(app: App, { id, setup, skipMicros, data, opening, liveTab }: Topic): void {
-  byId('tab-chart').click();
-  if (app.simulated === undefined) {
-    if (liveTab !== undefined) app.showLive(liveTab);
+function choose(app: App, topic: Topic): void {
+  if (app.simulated !== undefined) {
+    app.attempt(() => openTopic(app, topic));
     return;
   }
-  app.open(setup);
-  const player = app.simulated;
+  byId('tab-chart').click();
+  if (topic.liveTab !== undefined) app.showLive(topic.liveTab);
+}
+
+function openTopic(app: App, { id, setup, skipMicros, data, opening }: Topic): void {
+  byId('tab-chart').click();
+  const player = new Player(setup);
+  app.show(player);
   player.advance(skipMicros);
   for (const [key, value] of Object.entries(data ?? {})) {
     player.act({ type: 'ask', request: { type: 'put', key, value } });
