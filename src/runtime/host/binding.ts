@@ -20,6 +20,7 @@ import type { OverflowListener } from '../router/overflow.js';
 import type { ClusterClock } from '../router/thread-directory.js';
 import type { LogOwner } from '../storage/disk/actor-log-files.js';
 import type { SegmentSizes } from '../storage/log/segmented-log.js';
+import type { StepDetails } from '../trace/record.js';
 import type { Endpoint } from './endpoint.js';
 import type { NoticeBoard } from './notices.js';
 
@@ -67,6 +68,12 @@ export interface ThreadContext {
    * @internal
    */
   shownChanged(name?: Address, step?: Omit<Observation, 'now'>): void;
+  /**
+   * Registers a function that adds details to the traced steps of all actors on this thread.
+   *
+   * @internal
+   */
+  describeSteps(detailsOf: (step: Omit<Observation, 'now'>) => StepDetails): void;
   /**
    * Whether the system has an observer now.
    *

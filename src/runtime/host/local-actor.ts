@@ -243,6 +243,9 @@ export class LocalActor implements Mailbox, Resident {
         if (name !== undefined && step !== undefined) options.observer.stepped(name, step);
         options.observer.resample(setup.name);
       },
+      describeSteps: (detailsOf) => {
+        options.observer.detailsOf = detailsOf;
+      },
       isObserved: () => options.observer.isOn,
       traceMessage: (type, message) => traceCarried(options.observer, directory, type, message),
       onBlocked: (keepalives) => {

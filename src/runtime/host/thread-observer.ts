@@ -16,7 +16,7 @@ import {
   type Interest,
   type ObservedMessage,
 } from '../trace/event-ring.js';
-import type { Recorder, StateValue, TraceBody } from '../trace/record.js';
+import type { Recorder, StateValue, StepDetails, TraceBody } from '../trace/record.js';
 import type { StateSampler } from './state-sampler.js';
 
 /** The maximum number of events per batch. Further events are only counted (`gap`). */
@@ -38,6 +38,8 @@ export interface ThreadObserverOptions {
 export class ThreadObserver implements Recorder {
   /** True between `start` and `stop`. */
   isOn = false;
+  /** See `ThreadContext.describeSteps`. */
+  detailsOf: ((step: Omit<Observation, 'now'>) => StepDetails) | undefined;
   readonly #options: ThreadObserverOptions;
   /** The actors of this thread. */
   readonly #samplers = new Map<Address, StateSampler>();
@@ -82,11 +84,13 @@ export class ThreadObserver implements Recorder {
   }
 
   /** Records the step of an actor or a member. Returns true if its state has changed. */
-  stepped(name: Address, { before, event, after, effects }: Omit<Observation, 'now'>): boolean {
+  stepped(name: Address, step: Omit<Observation, 'now'>): boolean {
+    const { before, event, after } = step;
+    const { detailsOf } = this;
     const from = before === undefined ? null : stateValue(before);
     const to = stateValue(after);
     const body = { type: 'transition', event: event.type, from, to } as const;
-    this.#ring?.record(this.#options.now(), name, body, effects);
+    this.#ring?.record(this.#options.now(), name, body, detailsOf && (() => detailsOf(step)));
     this.#arm();
     // A step that does not change the state keeps the same value object.
     return from !== to;

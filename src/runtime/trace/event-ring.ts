@@ -6,13 +6,11 @@
  * Frequent events are stored as rows of numbers, with their strings interned per batch. Rare events
  * are kept as objects in a separate list.
  */
-import type { Observation } from '../../../actors/actor.js';
 import { codeOfKind, kindOfCode, type MessageKind } from '../../../actors/message-kinds.js';
 import type { Address, DropReason, Micros, Rpc } from '../../../actors/ports.js';
 import { copyPayload } from '../router/payload.js';
 import { fullAddresses } from '../router/server-address.js';
-import type { Recorder, StateValue, TakenTransitions, TraceBody } from './record.js';
-import { takenOf } from './taken.js';
+import type { Recorder, StateValue, StepDetails, TakenTransitions, TraceBody } from './record.js';
 
 /** An event that has no sequence number yet. */
 export type UnplacedEvent = TraceBody & { readonly at: Micros; readonly actor: Address };
@@ -149,16 +147,20 @@ export class EventRing implements Recorder {
     return this.#count === 0;
   }
 
-  /** `effects` are those of a transition. They are examined only if the event is kept. */
-  record(at: Micros, actor: Address, body: TraceBody, effects?: Observation['effects']): void {
+  /** `describe` returns the details of a transition. It is called only if the event is kept. */
+  record(at: Micros, actor: Address, body: TraceBody, describe?: () => StepDetails): void {
     // A step that does not change the state keeps the same value object.
     const isMove = body.type === 'transition' && body.from !== body.to;
     if (!this.#claim(at, isMove ? 'move' : FREQUENT.has(body.type) ? 'frequent' : 'rare')) return;
     switch (body.type) {
       case 'transition': {
+        const { taken, ...others } = describe?.() ?? {};
+        if (Object.keys(others).length > 0) {
+          this.#addOther({ at, actor, ...body, ...(taken && { taken }), ...others });
+          break;
+        }
         const from = body.from === null ? NONE : this.#word(body.from);
         this.#add(TRANSITION, at, actor, this.#word(body.event), from, this.#word(body.to));
-        const taken = effects && takenOf(effects);
         this.#rows[(this.#count - 1) * ROW + TAKEN_COLUMN] = taken ? this.#word(taken) : NONE;
         break;
       }
@@ -178,9 +180,13 @@ export class EventRing implements Recorder {
         this.#add(PERSISTED, at, actor, body.upTo);
         break;
       default:
-        this.#rows[this.#count++ * ROW] = OTHER;
-        this.#others.push({ at, actor, ...body });
+        this.#addOther({ at, actor, ...body });
     }
+  }
+
+  #addOther(event: UnplacedEvent): void {
+    this.#rows[this.#count++ * ROW] = OTHER;
+    this.#others.push(event);
   }
 
   sent(

@@ -10,10 +10,10 @@ import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Address, DropReason, LogLevel, Micros, Rpc } from '../../../actors/ports.js';
 
 /**
- * The version that each host writes. Version 2 adds `chart` to `state` events, and version 3 adds
- * `taken` to `transition` events. The simulator writes neither field.
+ * The version that each host writes. Version 2 adds `chart` to `state` events. Version 3 adds
+ * `taken` to `transition` events, and version 4 the other `StepDetails`. The simulator writes none.
  */
-export const TRACE_VERSIONS = { sim: 1, threads: 3 } as const;
+export const TRACE_VERSIONS = { sim: 1, threads: 4 } as const;
 
 /**
  * The active states of a statechart: a state's name, or an object of child states by parent.
@@ -29,6 +29,37 @@ export interface TakenTransitions {
   readonly to: StateValue;
   /** The path of each transition's source state, and its index in `StateModel.transitions`. */
   readonly transitions: readonly (readonly [source: string, index: number])[];
+}
+
+/** The part of a child in a step of its actor. */
+interface ChildStep {
+  /** The names from the root's child down to this child, with a slash between them. */
+  readonly path: string;
+  /** Null if the child has started in this step. */
+  readonly from: StateValue | null;
+  readonly to: StateValue;
+  readonly taken?: readonly TakenTransitions[];
+  /** Set if the child has ended in this step. */
+  readonly end?: 'done' | 'error' | 'stopped';
+}
+
+/** The fields of a `transition` event that only an actor of `defineSystem` has. */
+export interface StepDetails {
+  /** The transitions that the actor's own machine took, in order. */
+  readonly taken?: readonly TakenTransitions[];
+  /** The path of the child that has received the event. Absent for the actor's own machine. */
+  readonly receiver?: string;
+  /** The children that have started, taken a transition or ended. */
+  readonly children?: readonly ChildStep[];
+  /** The message of the error, if the event is the failure of an invoke. */
+  readonly error?: string;
+  /** Set if `retries` repeats that invoke, so that no machine has received the event. */
+  readonly retry?: {
+    readonly promise: string;
+    readonly attempt: number;
+    readonly maxAttempts: number;
+    readonly delayMs: number;
+  };
 }
 
 export type ExitReason = 'stopped' | 'killed' | 'failed';
@@ -74,14 +105,12 @@ export type TraceBody =
   | { readonly type: 'timerCancelled'; readonly timer: string }
   | { readonly type: 'timerFired'; readonly timer: string }
   /** A transition of the actor's machine. `from` is null at boot. */
-  | {
+  | ({
       readonly type: 'transition';
       readonly event: string;
       readonly from: StateValue | null;
       readonly to: StateValue;
-      /** For an actor of `defineSystem`, the transitions that the step took, in order. */
-      readonly taken?: readonly TakenTransitions[];
-    }
+    } & StepDetails)
   /**
    * A periodic sample of the actor's state as bounded plain data, on threads only. `machine` names
    * its chart. `shown` is extra data from its ports, such as a group's shards.
@@ -139,7 +168,7 @@ export type TraceEvent = TraceBody & {
 /** The first line of a trace file. */
 export interface TraceHeader {
   readonly trace: 'conclave';
-  readonly version: 1 | 2 | 3;
+  readonly version: 1 | 2 | 3 | 4;
   /** The host that produced the trace. */
   readonly host: 'sim' | 'threads';
   /** The seed in decimal, or null for a run on threads without a seed. */

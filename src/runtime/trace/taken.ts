@@ -16,9 +16,13 @@ interface Microstep {
 export function takenOf(
   effects: readonly { readonly type: string }[],
 ): TakenTransitions[] | undefined {
-  const microsteps = effects.filter(isMicrostep).slice(0, MICROSTEPS_KEPT);
+  return takenIn(effects.filter(isMicrostep));
+}
+
+/** Like `takenOf`, for the microsteps of one machine. */
+export function takenIn(microsteps: readonly Microstep[]): TakenTransitions[] | undefined {
   if (microsteps.length === 0) return undefined;
-  return microsteps.map(({ snapshot, transitions }) => ({
+  return microsteps.slice(0, MICROSTEPS_KEPT).map(({ snapshot, transitions }) => ({
     to: snapshot.value,
     transitions: withoutPreempted(transitions).map((it) => [
       pathOf(it.source.path),

@@ -33,7 +33,7 @@ const isRecord: Check = (value) =>
 const isOneOf = (...options: readonly unknown[]): Check => {
   return (value) => options.includes(value);
 };
-const isKnownVersion = isOneOf(TRACE_VERSIONS.sim, 2, TRACE_VERSIONS.threads);
+const isKnownVersion = isOneOf(TRACE_VERSIONS.sim, 2, 3, TRACE_VERSIONS.threads);
 const isStateValue: Check = (value) =>
   isString(value) || (isRecord(value) && Object.values(value as object).every(isStateValue));
 /** Accepts an absent field. JSON has no undefined, so a field that is present is always checked. */
@@ -47,6 +47,26 @@ const isListOf = (check: Check): Check => {
 const isTransitions = isListOf((it) => Array.isArray(it) && isString(it[0]) && isCount(it[1]));
 const isMicrostep: Check = (it) =>
   isStateValue(Object(it).to) && isTransitions(Object(it).transitions);
+const hasFields = (fields: Fields): Check => {
+  return (it) => Object.entries(fields).every(([name, check]) => check(Object(it)[name]));
+};
+
+const STATE_CHANGE: Fields = {
+  from: (value) => value === null || isStateValue(value),
+  to: isStateValue,
+  taken: optional(isListOf(isMicrostep)),
+};
+const CHILD_STEP: Fields = {
+  ...STATE_CHANGE,
+  path: isString,
+  end: optional(isOneOf('done', 'error', 'stopped')),
+};
+const RETRY: Fields = {
+  promise: isString,
+  attempt: isCount,
+  maxAttempts: isCount,
+  delayMs: Number.isFinite,
+};
 
 const MESSAGE: Fields = {
   message: isCount,
@@ -76,9 +96,11 @@ const BODIES: Readonly<Record<TraceBody['type'], Fields>> = {
   timerFired: { timer: isString },
   transition: {
     event: isString,
-    from: (value) => value === null || isStateValue(value),
-    to: isStateValue,
-    taken: optional(isListOf(isMicrostep)),
+    ...STATE_CHANGE,
+    receiver: optional(isString),
+    children: optional(isListOf(hasFields(CHILD_STEP))),
+    error: optional(isString),
+    retry: optional(hasFields(RETRY)),
   },
   state: {
     incarnation: isCount,

@@ -3,6 +3,7 @@
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { isInside } from '../../runtime/chart-model/paths.js';
 import {
+  ATTEMPT_FAILED_EVENT,
   DEAD_LETTER_EVENT,
   isPrintedAsLetter,
   type LogLine,
@@ -18,8 +19,10 @@ import { messageOf } from '../../runtime/support/errors.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import { type MemberCounts, sumOfCounts } from '../../runtime/trace/samples.js';
 import { memberOf, ownerOf } from '../../services/system/messaging/addresses.js';
+import { type AttemptReport, retryOf } from '../../services/system/step-details.js';
 import type { FeedSummary } from '../../services/system/threads/feed.js';
 import { eventText, stateText } from '../system-sim/words.js';
+import { retryText } from '../viz/model/timers.js';
 import { escapeControls } from './control-characters.js';
 import { editedSources } from './edited-sources.js';
 import type { Output } from './output.js';
@@ -146,6 +149,11 @@ export class SystemLog {
       const advice = 'Other actors still run the old code; start the command again to update them';
       this.#output.warn(`${actor} now runs the edited ${edited.join(', ')}. ${advice}.`);
       this.#report({ type: 'edited', actor, files: edited });
+    } else if (event === ATTEMPT_FAILED_EVENT && fields['error']) {
+      const report = fields as AttemptReport & { name: string; error: Failure };
+      const retry = retryOf(report);
+      const { message } = report.error;
+      this.#print(report.name, retryText(retry, message), { type: 'retry', ...retry, message });
     } else if (event === STEP_FAILED_EVENT) {
       const { name, error, isFinal } = fields as { name: string; error: Failure; isFinal?: true };
       if (isFinal) this.#failed.add(name);

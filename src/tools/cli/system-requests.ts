@@ -1,19 +1,31 @@
 /** Answers the visualizer's requests to the system that `conclave run` has started. */
+import { hasCode } from '../../runtime/support/errors.js';
 import { readableCopy } from '../../runtime/trace/readable-copy.js';
 import type { ActorInspection } from '../../services/system/application/inspection.js';
 import { splitLetterId } from '../../services/system/links/dead-letters.js';
 import { memberAddress, ownerOf } from '../../services/system/messaging/addresses.js';
 import type { FamilyRef, RunningSystem } from '../../services/system/options.js';
+import { errorText, stateValueOf } from '../../services/system/step-details.js';
 import type { ScenarioRequest } from '../sim/scenario.js';
+import {
+  childAddress,
+  childListOf,
+  childrenByPath,
+  contextOf,
+  machinePathOf,
+} from '../viz/live/child-states.js';
 import {
   type Backlog,
   CREATE_TYPE,
   eventOf,
+  finishedText,
+  forChild,
   type InstanceState,
   inputFor,
   KEYS_PER_PAGE,
   type KeyPage,
   type LetterSummary,
+  type PendingTimer,
 } from '../viz/live/system-requests.js';
 import type { ModuleFacts } from './system-module.js';
 
@@ -48,17 +60,24 @@ export async function answerRequest(
   if (target === undefined) throw new RangeError(`there is no actor or family '${name}'`);
   if (request.type === 'member') {
     const inspection = await target.inspect();
-    return JSON.stringify(inspection ? stateOf(inspection) : null);
+    return JSON.stringify(inspection ? stateOf(inspection, request['child']) : null);
   }
   if (request.type !== 'send')
     throw new RangeError(`'${request.type}' works only in the playground`);
   const event = eventOf(request);
+  const { child } = request;
+  if (child !== undefined) {
+    await target.send(forChild(await target.getSnapshot(), child, event));
+    return `${childAddress(target.name, String(child))} has received “${event.type}”.`;
+  }
   const input = inputFor(inputs, name, event);
   if (family !== undefined && event.type === CREATE_TYPE) {
     const { created } = await family.get(String(request['key'])).create({ input });
     return `${target.name} ${created ? 'was created' : 'already exists'}.`;
   }
-  await target.send(event, { create: { input } });
+  await target.send(event, { create: { input } }).catch((error: unknown) => {
+    throw hasCode(error, 'FINISHED') ? new RangeError(finishedText(target.name)) : error;
+  });
   return `${target.name} has received “${event.type}”.`;
 }
 
@@ -78,14 +97,39 @@ async function lettersOf(running: RunningSystem, name: string): Promise<LetterSu
   });
 }
 
-function stateOf({ snapshot, timers, error, isRunning }: ActorInspection): InstanceState {
-  const pending = isRunning ? timers.slice(0, TIMERS_MAX) : [];
-  return {
-    value: snapshot?.value,
-    context: readableCopy(snapshot?.context),
-    timers: pending.map(({ event, remainingMs }) => ({ event: event.type, remainingMs })),
-    exception: error?.message,
-  };
+/** With a `path`, returns the state of that child, or null if there is none. */
+function stateOf(inspection: ActorInspection, path: unknown): InstanceState | null {
+  const { snapshot, error } = inspection;
+  const timers = timersOf(inspection).filter((it) => it.child === path);
+  const pending = { timers: timers.slice(0, TIMERS_MAX), exception: error?.message };
+  if (path === undefined) {
+    const context = readableCopy(snapshot?.context);
+    return { value: snapshot?.value, context, ...pending, children: childListOf(snapshot) };
+  }
+  const child = childrenByPath(snapshot).get(String(path));
+  if (child === undefined) return null;
+  const context = readableCopy(contextOf(child));
+  return { value: stateValueOf(child.snapshot), context, ...pending };
+}
+
+function timersOf({ snapshot, timers, invokes, isRunning }: ActorInspection): PendingTimer[] {
+  if (!isRunning || snapshot === undefined) return [];
+  const byIds = new Map(
+    childrenByPath(snapshot)
+      .values()
+      .map((it) => [String(it.path), it]),
+  );
+  return timers.map(({ event, remainingMs, path }) => {
+    const retried = invokes.find((it) => {
+      return event.type === `conclave.retry.${it.id}` && String(it.path) === String(path);
+    });
+    return {
+      event: event.type,
+      remainingMs,
+      child: machinePathOf(snapshot, path && byIds.get(String(path))),
+      failed: retried && { attempt: retried.attempt - 1, error: errorText(retried.lastError) },
+    };
+  });
 }
 
 async function pageOf(family: FamilyRef, { state, after }: ScenarioRequest): Promise<KeyPage> {

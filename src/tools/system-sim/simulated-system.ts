@@ -42,6 +42,8 @@ export class SimulatedSystem {
   readonly linearizability: Linearizability | undefined;
   readonly queues: ReliableQueues;
   readonly stubs: Stubs;
+  /** Lets the playground follow the steps after the start. */
+  onStep: StepWatcher | undefined;
   readonly #run: SystemRun;
   readonly #sim: Simulation;
   readonly #names: SystemNames;
@@ -130,6 +132,7 @@ export class SimulatedSystem {
       const transitions = transitionsOf(step.effects as Effect[], step.before, step.after);
       this.#run.transitions.foldString(`${name} ${transitions}`);
       this.#watchStep?.(instance, step);
+      this.onStep?.(instance, step);
       this.#run.coverage.noteStep(step);
       this.linearizability?.onStep(instance, step, spec);
       // A crash before the first sync would repeat the first step, so the search injects none.

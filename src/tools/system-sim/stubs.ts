@@ -49,8 +49,8 @@ export interface StubStart {
 
 export type StubRun = StubStart & { readonly stub: StubCall };
 
-/** Returns the position of an option. `caller` is the actor or the member that invokes the stub. */
-type Chooser = (caller: Address, stub: string, options: readonly unknown[]) => number | undefined;
+/** Returns the position of an option. */
+type Chooser = (call: StubRun, options: readonly unknown[]) => number | undefined;
 
 /** A callback whose stub has yet to run. */
 interface Callback extends RunningInvoke {
@@ -219,12 +219,12 @@ export class Stubs {
 
   /** Calls the stub itself, and notes that for the summary. */
   #callStub(call: StubRun, run: (world: StubWorld) => unknown): unknown {
-    const { name, stub, random, context } = call;
+    const { stub, random, context } = call;
     const { coverage } = this.#run;
     coverage.note('stub', stub.name);
     const { memory, faults } = this.#parts;
     const usualPick: StubWorld['pick'] = (count, options) =>
-      this.chooser?.(name, stub.name, options) ?? faults?.pick?.(context.name, count);
+      this.chooser?.(call, options) ?? faults?.pick?.(context.name, count);
     const { pick = usualPick } = this.#parts;
     const output = run({ memory, random, pick });
     // A function is a valid result, or a cleanup.

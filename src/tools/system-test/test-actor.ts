@@ -142,6 +142,7 @@ export class TestActor {
       report: this.#parts.report,
       onShow: () => {},
       shownChanged: () => {},
+      describeSteps: () => {},
       isObserved: () => false,
     };
     return {

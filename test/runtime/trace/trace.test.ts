@@ -219,7 +219,7 @@ test('trace: the reader rejects unknown input, and names the line', (t) => {
     [[], /header/],
     [['{'], /line 1 is not JSON/],
     [['[]'], /line 1 is not a JSON object/],
-    [[{ ...HEADER, version: 4 }], /line 1 has version 4; this program reads 1 to 3/],
+    [[{ ...HEADER, version: 5 }], /line 1 has version 5; this program reads 1 to 4/],
     [[{ ...HEADER, trace: 'x' }], /not the header/],
     [[{ ...HEADER, seed: 'x' }], /invalid 'seed'/],
     [[header, { ...event, type: 'toString' }], /line 2 has the unknown type "toString"/],

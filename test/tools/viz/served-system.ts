@@ -17,7 +17,14 @@ export function project(t: Test, source: string) {
 }
 
 /** Opens the command's page once its output matches. `stop` interrupts the command. */
-export async function serve(t: Test, line: string, ready: RegExp, source: string, env = {}) {
+export async function serve(
+  t: Test,
+  line: string,
+  ready: RegExp,
+  source: string,
+  env = {},
+  open = async (t: Test, address?: string) => openPage(t, await openBrowser(t), address),
+) {
   const options = project(t, source);
   Object.assign(options.env, env);
   let interrupt = (): void => {};
@@ -25,9 +32,11 @@ export async function serve(t: Test, line: string, ready: RegExp, source: string
   const printed = new Promise<string>((resolve) => {
     announce = resolve;
   });
+  let stdout = '';
   const ended = conclave(line.split(' '), {
     ...options,
     onStdout: (text, kill) => {
+      stdout = text;
       interrupt = () => kill('SIGINT');
       if (ready.test(text)) announce(text);
     },
@@ -37,7 +46,7 @@ export async function serve(t: Test, line: string, ready: RegExp, source: string
     printed,
     ended.then((it) => Promise.reject(new Error(it.stderr))),
   ]);
-  const page = await openPage(t, await openBrowser(t), /http:\S+/.exec(text)?.[0]);
+  const page = await open(t, /http:\S+/.exec(text)?.[0]);
   const stop = async (code = 0): Promise<void> => {
     await page.close();
     interrupt();
@@ -48,5 +57,5 @@ export async function serve(t: Test, line: string, ready: RegExp, source: string
     t.same(left, [], 'no temporary directory is left');
   };
   const save = (edited: string): void => writeFileSync(join(options.cwd, 'app.ts'), edited);
-  return { page, stop, save };
+  return { page, stop, save, printed: () => stdout };
 }

@@ -22,6 +22,7 @@ import type { SystemNames } from '../messaging/addresses.js';
 import { CallerTable } from '../messaging/caller-table.js';
 import { refusalOf } from '../messaging/messages.js';
 import { type Concurrency, nameIn } from '../promise-options.js';
+import { detailsOf } from '../step-details.js';
 import type { InvokeSlots } from '../stepping/stepper.js';
 import { indexOfInvoke } from '../supported.js';
 import type { FeedCounters } from './feed.js';
@@ -152,6 +153,7 @@ export function threadHost(
   const isReliable = names.reliable.has(input.name);
   // The visualizer recognizes a user's system by this mark.
   thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.(), isReliable }));
+  thread.describeSteps(detailsOf);
   return {
     ...memberCounter(input, reporter),
     serve: (queries) => {

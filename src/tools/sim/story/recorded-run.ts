@@ -7,9 +7,9 @@ import { plainCopy } from '../../../runtime/trace/plain-copy.js';
 import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import { MemoryRecorder, type Recorder, TRACE_VERSIONS } from '../../../runtime/trace/record.js';
 import { NO_MEMBERS, withChart } from '../../../runtime/trace/samples.js';
-import { takenOf } from '../../../runtime/trace/taken.js';
 import type { Trace } from '../../../runtime/trace/trace-file.js';
 import { FAMILY_TAG } from '../../../services/system/families/partition.js';
+import { detailsOf } from '../../../services/system/step-details.js';
 import { PreparedRun, type ResolvedOptions } from '../prepared-run.js';
 import type { Simulation } from '../simulation.js';
 
@@ -30,8 +30,8 @@ export function recordRun(options: ResolvedOptions): Trace {
   /** The step whose `transition` event comes next. */
   let step: Observation | undefined;
   const record: Recorder['record'] = (at, actor, body) => {
-    const taken = body.type === 'transition' && step && takenOf(step.effects);
-    const more = body.type === 'send' ? payload && { payload } : taken && { taken };
+    const details = body.type === 'transition' && step && detailsOf(step);
+    const more = body.type === 'send' ? payload && { payload } : details;
     recorder.record(at, actor, { ...body, ...more });
   };
   const watch = (sim: Simulation): void => {

@@ -2,21 +2,24 @@
  * The requests with which the visualizer acts on a user's system. They travel in `ask` actions, and
  * may come from a link or a socket, so each receiver validates them.
  */
-import type { AnyEventObject } from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { depthOf } from '../../../runtime/trace/json-depth.js';
 import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
+import { FOR_CHILD } from '../../../services/system/child-table.js';
+import { memberOf } from '../../../services/system/messaging/addresses.js';
 import { assertEvent } from '../../../services/system/messaging/messages.js';
 import type { ListedRequest } from '../../../services/system/requests.js';
 import { decodeInput, encodeInput } from '../../../services/system/storage/member-input.js';
+import { type ChildList, childrenByPath } from './child-states.js';
 
 export type SystemRequest =
-  /** `fields` is JSON text. `key` selects the member if the actor is a family. */
-  | { type: 'send'; actor: string; key: string; event: string; fields: string }
+  /** `fields` is JSON text. `key` selects a family's member, and `child` is the path of a child. */
+  | { type: 'send'; actor: string; key: string; child?: string; event: string; fields: string }
   /** Only on threads, like the next five. The answer is an `InstanceState` as JSON, or `null`. */
-  | { type: 'member'; actor: string; key: string }
+  | { type: 'member'; actor: string; key: string; child?: string }
   /** The answer is a `KeyPage`. */
   | ({ type: 'members' } & MemberQuery)
   /** The answer lists each `Example`. */
@@ -52,9 +55,13 @@ export interface PendingTimer {
   readonly event: string;
   /** 0 if the timer is overdue. */
   readonly remainingMs: number;
+  /** The path of the child whose timer it is. */
+  readonly child?: string | undefined;
+  /** For the backoff before a retry, the number and the error of the attempt that has failed. */
+  readonly failed?: { readonly attempt: number; readonly error: string } | undefined;
 }
 
-/** The state of one actor or member. */
+/** The state of one actor, member or child. */
 export interface InstanceState {
   /** Undefined if a crash has lost the state. */
   readonly value: StateValue | undefined;
@@ -63,6 +70,8 @@ export interface InstanceState {
   readonly timers: readonly PendingTimer[];
   /** The exception that has stopped it. */
   readonly exception?: string | undefined;
+  /** The descendants of an actor or a member. */
+  readonly children?: ChildList | undefined;
 }
 
 export type MemberQuery = {
@@ -151,6 +160,23 @@ export function eventOf(request: Readonly<Record<string, unknown>>): AnyEventObj
   if (!/(^|\.)\*$/.test(event.type)) return event;
   const example = JSON.stringify({ type: event.type.replace('*', 'name') });
   throw new RangeError(`“${event.type}” is a wildcard. Add the exact type, as in ${example}.`);
+}
+
+/** The notice for an event whose receiver has finished. */
+export function finishedText(address: string): string {
+  const advice = memberOf(address) ? ' Click “new key” to start another member.' : '';
+  return `${address} is in a final state, so it ignores all events.${advice}`;
+}
+
+/** Returns the message that passes the event on to a child. Throws unless that child is running. */
+export function forChild(
+  root: AnyMachineSnapshot | undefined,
+  path: unknown,
+  event: AnyEventObject,
+): AnyEventObject {
+  const child = childrenByPath(root).get(String(path));
+  if (child?.phase === 'running') return { type: FOR_CHILD, to: child.ref, event };
+  throw new RangeError(`The event was not sent, because the child “${path}” is not running.`);
 }
 
 function fieldsOf(text: string): object {

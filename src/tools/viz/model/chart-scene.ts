@@ -5,16 +5,18 @@ import { ANONYMOUS_ID } from '../../../runtime/chart-model/extract.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import { formatCount } from '../../../runtime/support/counts.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
+import { type ChildList, type ChildState, childAddress } from '../live/child-states.js';
 import type { ChartSource } from './chart-events.js';
 import { builtInChart, chartColourOf, chartOfActor } from './chart-source.js';
 import { stateText } from './describe.js';
 import { groupPrefix, groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
 import { ignoredText } from './ignored-events.js';
-import { copyName } from './moves.js';
+import { copyName, isSameValue } from './moves.js';
 import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
 import { coordinatorAt, type Moment } from './reach.js';
 import type { Recording } from './recording.js';
 import type { Move } from './step-moves.js';
+import { abbreviateAmong } from './system-text.js';
 import { shortTaskName, tasksOf } from './tasks.js';
 
 /** The actor, task or shard whose chart is shown. */
@@ -34,6 +36,8 @@ export interface Instance {
   readonly value: StateValue | null;
   /** For the count of a family's members in one state, that state's path. It replaces `value`. */
   readonly path?: string;
+  /** For a child of a user's actor, its path. */
+  readonly child?: string;
   /** The index of the badge's colour: a term, a group id, or a kind of task. 0 is grey. */
   readonly colour: number;
   readonly isSelected: boolean;
@@ -64,6 +68,8 @@ export interface Change extends Move {
 const CHANGES_MAX = 24;
 /** A title lists at most this many actors. */
 const NAMED_MAX = 3;
+/** A longer path of a child does not fit into a state. */
+const CHILD_LABEL_CHARS_MAX = 13;
 /** Badge colours for map and reduce tasks, which match the Gantt chart. */
 const TASK_COLOURS = { map: 1, reduce: 3 } as const;
 
@@ -125,6 +131,38 @@ export function machineScene({ recording, position }: Moment, subject: Subject):
     instances,
     changes: changesOf(recording, actors, position),
     actors: peers,
+  };
+}
+
+/** Shows the machine of a child, with a badge for each child of the same owner that runs it. */
+export function childScene(
+  { recording, position }: Moment,
+  owner: { readonly actor: Address; readonly address: Address },
+  { all, charts }: ChildList,
+  shown: ChildState,
+): Scene {
+  const peers = all.filter(({ chart }) => chart === shown.chart);
+  const paths = peers.map(({ path }) => path);
+  const colour = chartColourOf(recording, owner.actor);
+  const instances = peers.map(({ path, name, value, status }): Instance => {
+    return {
+      name: childAddress(owner.address, path),
+      child: path,
+      label: abbreviateAmong(peers.length === 1 ? name : path, CHILD_LABEL_CHARS_MAX, paths),
+      value,
+      colour: status === 'running' ? colour : 0,
+      isSelected: path === shown.path,
+    };
+  });
+  const changes = changesOf(recording, instances, position);
+  // A trace omits steps of a busy actor, and the latest one may be that of an earlier child.
+  const isCurrent = changes[0]?.isIgnored || isSameValue(changes[0]?.to ?? null, shown.value);
+  return {
+    chart: charts[shown.chart ?? -1],
+    title: childAddress(owner.address, shown.path),
+    instances,
+    changes: isCurrent ? changes.map((it) => ({ ...it, label: shown.name })) : [],
+    actors: [],
   };
 }
 

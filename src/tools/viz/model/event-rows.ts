@@ -142,8 +142,7 @@ function sentenceOf(recording: Recording, event: TraceEvent, at: number): string
 
 function read(recording: Recording, event: TraceEvent, at: number): string {
   if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') {
-    const { text = ignoredText(recording, event) ?? recording.describer.eventText(event), from } =
-      recording.ownSteps.of(event) ?? {};
+    const { text = eventTextOf(recording, event), from } = recording.ownSteps.of(event) ?? {};
     return from === undefined ? text : text.replace(/^gets/, `gets from ${from}:`);
   }
   const flight = recording.flights.find(event.message, at + 1);
@@ -160,6 +159,14 @@ function read(recording: Recording, event: TraceEvent, at: number): string {
     return `${to} is down, so ${from} repeats ${words} if ${to} restarts in time`;
   }
   return `${words} from ${from} to ${to} is lost${LOST[event.reason] ?? `: ${event.reason}`}`;
+}
+
+function eventTextOf(recording: Recording, event: TraceEvent): string {
+  const detailed = recording.withDetails(event);
+  const ignored = ignoredText(recording, event);
+  const text = ignored ?? recording.describer.eventText(detailed);
+  if (detailed.type !== 'transition' || detailed.receiver === undefined) return text;
+  return `${detailed.receiver} ${ignored ?? `handles ${text}`}`;
 }
 
 /** The title of a user's message is only its type, so the fields follow it. */

@@ -3,16 +3,20 @@
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import { listText } from '../../../runtime/support/list-of.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
-import { eventName } from '../../system-sim/words.js';
 import { type ChartSource, hasFinished, matchesEvent, statesOfChart } from './chart-events.js';
 import type { Recording } from './recording.js';
+import { causeText } from './system-text.js';
+import { retryText } from './timers.js';
 
-/** Describes a step that took no transition, without its actor. Undefined for any other event. */
+/** Describes a step that took no transition, without its subject. Undefined for any other event. */
 export function ignoredText(recording: Recording, event: TraceEvent): string | undefined {
   if (event.type !== 'transition' || !recording.ignored.has(event)) return undefined;
+  const step = recording.withDetails(event);
+  if (step.retry !== undefined) return retryText(step.retry, String(step.error));
   const chart = recording.chartOf(recording.describer.actorOf(event.actor));
-  const reason = whyIgnored(chart, event.to, event.event);
-  return `ignores ${eventName(event.event)}${reason && `: ${reason}`}`;
+  // A trace has neither the chart nor the state of a child that stays where it is.
+  const reason = step.receiver === undefined ? whyIgnored(chart, step.to, step.event) : '';
+  return `ignores ${causeText(step)}${reason && `: ${reason}`}`;
 }
 
 /**

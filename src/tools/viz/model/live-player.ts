@@ -6,11 +6,7 @@
 
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { plural } from '../../../runtime/support/counts.js';
-import {
-  TRACE_VERSIONS,
-  type TraceEvent,
-  type TraceHeader,
-} from '../../../runtime/trace/record.js';
+import type { TraceEvent, TraceHeader } from '../../../runtime/trace/record.js';
 import { isSystemActor } from '../../../runtime/trace/samples.js';
 import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
 import { OperationLog } from '../live/operation-log.js';
@@ -88,7 +84,7 @@ export class LivePlayer extends Playback {
     this.#options = options;
     this.#isFollowing = options.line !== undefined;
     this.recording.flights.isComplete = options.header.scenario !== null;
-    this.recording.reportsTransitions = options.header.version >= TRACE_VERSIONS.threads;
+    this.recording.reportsTransitions = options.header.version >= 3;
     const { systemActors } = options.header.options;
     if (!Array.isArray(systemActors)) return;
     this.recording.describer = USER_SYSTEM;

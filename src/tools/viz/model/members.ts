@@ -1,4 +1,5 @@
 /** The states of the members of families, in a simulation or in a recording of one. */
+import type { AnyMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
@@ -11,6 +12,8 @@ import { Track } from './track.js';
 export interface MemberState {
   readonly value: StateValue;
   readonly context: unknown;
+  /** Only a simulation has the whole snapshot, with the member's children. */
+  readonly snapshot?: AnyMachineSnapshot | undefined;
 }
 
 /** A restart of the family ends its members, and those with `persist` then start again. */
@@ -29,7 +32,7 @@ export class Members {
     const before = this.at(member, position, family);
     const { incarnation } = family;
     const track = getOrAdd(this.#tracks, member, () => new Track());
-    track.set(position, state && { value: state.value, context: state.context, incarnation });
+    track.set(position, state && { ...state, incarnation });
     const counts = family.members ?? NO_MEMBERS;
     if (before?.value === state?.value) return counts;
     const states = new Map(Object.entries(counts.states));

@@ -5,6 +5,7 @@ import { durationText } from '../../../runtime/chart-model/labels.js';
 import { listText } from '../../../runtime/support/list-of.js';
 import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import { eventName } from '../../system-sim/words.js';
+import { childAddress } from '../live/child-states.js';
 import { WAIT_MS } from './pacing.js';
 import type { Playback } from './playback.js';
 import { Player } from './player.js';
@@ -25,9 +26,9 @@ export function nextTimersText(
   const timers = actors.flatMap((it) => timersOf(player, it));
   timers.sort((a, b) => a.remainingMs - b.remainingMs);
   const owners = new Map<string, string[]>();
-  for (const [at, { owner, event, remainingMs }] of timers.entries()) {
+  for (const [at, { owner, child, event, remainingMs }] of timers.entries()) {
     if (remainingMs - (timers[at - 1]?.remainingMs ?? dueMicros / 1000) > WAIT_MS) break;
-    getOrAdd(owners, timerName(event), () => []).push(owner);
+    getOrAdd(owners, timerName(event), () => []).push(childAddress(owner, child));
   }
   const parts = [...owners].map(([event, names]) => {
     const others = names.length - NAMES_MAX + 1;

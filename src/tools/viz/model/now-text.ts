@@ -4,6 +4,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { NO_GROUP } from '../../../../machines/shards/configuration.js';
 import { plural } from '../../../runtime/support/counts.js';
 import { listText } from '../../../runtime/support/list-of.js';
+import { childAddress } from '../live/child-states.js';
 import { hasCrashed } from './actor-state.js';
 import { groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
 import { ignoredText } from './ignored-events.js';
@@ -77,8 +78,9 @@ function lastStepText({ recording, position }: Moment): string | undefined {
     const event = recording.events[at];
     if (event?.type !== 'transition') continue;
     const ignored = ignoredText(recording, event);
-    if (ignored !== undefined) return `${event.actor} ${ignored}`;
-    return `${event.actor} ${event.from === null ? '' : 'handles '}${transitionText(event)}`;
+    const step = recording.withDetails(event);
+    const text = ignored ?? `${step.from === null ? '' : 'handles '}${transitionText(step)}`;
+    return `${childAddress(step.actor, step.receiver)} ${text}`;
   }
   return undefined;
 }

@@ -31,7 +31,7 @@ import {
   testOf,
 } from './scenarios.js';
 import type { ControlledRun } from './system-controls.js';
-import { isAnswer, type Question } from './user-choices.js';
+import { isAnswer, type Question, withQuestion } from './user-choices.js';
 
 /** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
@@ -218,7 +218,7 @@ export class Player extends Playback {
       throw new RangeError(this.#session.violations.length > 0 ? AFTER_VIOLATION : this.endReason);
     }
     if (!isAnswer(action)) this.#discardAnswers();
-    this.#act(action);
+    this.#act(isAnswer(action) ? withQuestion(action, this.#question) : action);
     this.#question = undefined;
     this.toEnd();
   }

@@ -2,12 +2,20 @@
 import type { StateModel } from '../../../runtime/chart-model/model.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import type { OverviewArrow, OverviewTransition } from '../../charts/overview.js';
-import { hasFinished, isSendable, matchesEvent, statesOfChart } from './chart-events.js';
+import {
+  type ChartSource,
+  hasFinished,
+  isSendable,
+  matchesEvent,
+  statesOfChart,
+} from './chart-events.js';
 import type { Moment } from './reach.js';
 import { NO_MEMBER, type SystemReader } from './system-reader.js';
 
 export interface Receiver {
   readonly actor: string;
+  /** Set if the receiver is a child of that actor, or of its member with the `key`. */
+  readonly child?: { readonly key: string; readonly path: string; readonly chart: ChartSource };
   /** The states whose transitions an event can take, including the root. */
   readonly listening: readonly string[];
   /** The event types that `requests` has for the actor. Undefined if the module has none at all. */

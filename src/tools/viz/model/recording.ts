@@ -16,11 +16,13 @@ import { chartModel } from '../../../runtime/chart-model/extract.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
 import { isReliableActor, membersIn, NO_MEMBERS } from '../../../runtime/trace/samples.js';
 import { EXPIRY, FAMILY_TAG } from '../../../services/system/families/partition.js';
+import { detailsOf } from '../../../services/system/step-details.js';
 import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
 import type { ShardMove } from '../../sim/kernel.js';
 import type { Picture } from '../../sim/pictures.js';
 import type { DataRow } from '../../sim/scenario.js';
+import { childAddress } from '../live/child-states.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
 import { type ChartSource, hasFinished } from './chart-events.js';
 import { violationText } from './describe.js';
@@ -73,8 +75,12 @@ export class Recording implements Recorder {
   readonly checks = new Track<readonly CheckState[]>();
   /** The number of dead letters of each actor and family. Only the playground records them. */
   readonly deadLetters = new Track<ReadonlyMap<Address, number>>();
-  /** The steps of a user's actors whose events took no transition. */
+  /** The steps of a user's actors in which no machine took a transition. */
   readonly ignored = new WeakSet<TraceEvent>();
+  /** The actors and families that have had children. */
+  readonly parents = new Set<Address>();
+  /** The simulator's steps with their `StepDetails`, which its own trace does not have. */
+  readonly #detailed = new WeakMap<TraceEvent, Transition>();
   /** False for a trace that does not say which transitions a step took. */
   reportsTransitions = true;
   describer: ActorDescriber = BUILT_IN;
@@ -287,6 +293,11 @@ export class Recording implements Recorder {
     return this.#charts.get(actor);
   }
 
+  /** Returns the step of a user's actor with its `StepDetails`, and any other event as it is. */
+  withDetails<Event extends TraceEvent>(event: Event): Event {
+    return (this.#detailed.get(event) ?? event) as Event;
+  }
+
   stateOf(actor: Address, position: number): ActorState {
     return this.#tracks.get(actor)?.at(position) ?? NOT_STARTED;
   }
@@ -478,7 +489,7 @@ export class Recording implements Recorder {
       const members = this.members.note(member, position, state, before);
       if (members !== before.members) this.#set(family, position, { members });
     };
-    if (event.type === 'state') note(event);
+    if (event.type === 'state') note({ value: event.value, context: event.context });
     if (event.type === 'timerFired' && event.timer === EXPIRY) {
       // The removal is reported once it is on disk. By then, the key may have a new member.
       const { value } = this.members.at(member, position, this.stateOf(family, position)) ?? {};
@@ -486,18 +497,28 @@ export class Recording implements Recorder {
     }
     if (event.type !== 'transition') return;
     this.#noteMove(event, position, { ...(step ? actorMove(event, step) : event), member });
-    if (step) note(step.after as MemberState);
+    const snapshot = step?.after as AnyMachineSnapshot | undefined;
+    if (snapshot) note({ value: snapshot.value, context: snapshot.context, snapshot });
   }
 
   #noteMove(event: Transition, position: number, move: Move): void {
     const actor = this.describer.actorOf(event.actor);
     const isReported = this.reportsTransitions && !this.#isBuiltIn(actor);
-    const isIgnored = isReported && move.taken === undefined && isSameValue(move.from, move.to);
-    if (isIgnored) this.ignored.add(event);
-    this.moves.noteStep(actor, position, isIgnored ? { ...move, isIgnored } : move);
     if (isReported && this.#sim !== undefined) {
-      const clock = this.#sim.actor(actor).clock.now();
-      this.timers.noteStep(event.actor, position, this.#step as Observation, clock);
+      const step = this.#step as Observation;
+      this.timers.noteStep(event.actor, position, step, this.#sim.actor(actor).clock.now());
+      this.#detailed.set(event, { ...event, ...detailsOf(step) });
+    }
+    const { receiver, children = [], event: type } = this.withDetails(event);
+    const hasMoved = move.taken || children.length > 0 || !isSameValue(move.from, move.to);
+    const isIgnored = isReported && !hasMoved;
+    if (isIgnored) this.ignored.add(event);
+    const mover = isIgnored && receiver !== undefined ? childAddress(event.actor, receiver) : actor;
+    this.moves.noteStep(mover, position, isIgnored ? { ...move, isIgnored } : move);
+    for (const { path, ...own } of children) {
+      const cause = path === receiver ? type : undefined;
+      this.moves.noteStep(childAddress(event.actor, path), position, { ...own, event: cause });
+      this.parents.add(actor);
     }
   }
 

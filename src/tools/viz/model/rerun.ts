@@ -4,11 +4,11 @@
  * exact if the behavior is unchanged.
  */
 import { routeOf } from '../../../services/system/messaging/messages.js';
-import type { DrivenRun, SimAction } from '../../sim/index.js';
+import type { DrivenRun, PlacedAction, SimAction } from '../../sim/index.js';
 import type { Flight } from './flights.js';
 import { textOf } from './message-text.js';
 import type { Player } from './player.js';
-import { isAnswer } from './user-choices.js';
+import { isAnswer, optionOf, type Question } from './user-choices.js';
 
 export interface RepeatableRun extends DrivenRun {
   /** Describes each message that an action names, by its number. An edit changes those numbers. */
@@ -21,23 +21,39 @@ interface MessageIdentity {
   readonly position: number;
 }
 
-export function repeatableRun({ session, recording }: Player): RepeatableRun {
+/** An edit changes the simulated latencies, so a stub may run or return this much later. */
+const SETTLE_MICROS = 50_000;
+
+/** The part of a repeated run that waits until the user has answered the question. */
+const postponed = new WeakMap<Question, RepeatableRun>();
+
+export function repeatableRun({ session, recording, question }: Player): RepeatableRun {
   const chosen = session.actions.map(({ action }) => messageIn(action));
   const flights = recording.flights.all.filter(({ message }) => chosen.includes(message));
   const messages = Object.fromEntries(
     flights.map((it) => [it.message, identify(it, recording.flights.all)]),
   );
-  return { ...session.driven, messages };
+  const rest = question && postponed.get(question);
+  if (rest === undefined) return { ...session.driven, messages };
+  const actions = [...session.actions, ...rest.actions];
+  return { actions, end: rest.end, messages: { ...messages, ...rest.messages } };
 }
 
-/** Stops early at a violation. Returns the number of actions that the new run has refused. */
-export function rerun(player: Player, { actions, end, messages }: RepeatableRun): number {
+/**
+ * Stops early at a violation, and at a question without an answer. Returns the number of actions
+ * that the new run has refused.
+ */
+export function rerun(player: Player, run: RepeatableRun): number {
+  const { actions, end, messages } = run;
   let refused = 0;
   // An edit can move a stub in time, so each answer waits for its question.
-  const answers = actions.map(({ action }) => action).filter(isAnswer);
-  for (const placed of actions.filter(({ action }) => !isAnswer(action))) {
-    runAndAnswer(player, placed, () => answers.shift() ?? FIRST_OPTION);
+  const answers = actions.filter(({ action }) => isAnswer(action));
+  const others = actions.filter(({ action }) => !isAnswer(action));
+  for (let placed = others[0]; placed !== undefined; placed = others[0]) {
+    runAndAnswer(player, placed, answers);
     if (player.hasStopped) return refused;
+    if (player.question !== undefined) break;
+    others.shift();
     try {
       player.act(renumbered(player, placed.action, messages));
     } catch (error) {
@@ -45,22 +61,34 @@ export function rerun(player: Player, { actions, end, messages }: RepeatableRun)
       refused++;
     }
   }
-  runAndAnswer(player, end, () => answers.shift());
+  runAndAnswer(player, end, answers);
+  const hasAnswers = actions.some(({ action }) => isAnswer(action));
+  if (answers.length > 0 || (hasAnswers && player.session.steps !== end.step)) {
+    runAndAnswer(player, { step: Infinity, at: end.at + SETTLE_MICROS }, answers);
+  }
+  const { question } = player;
+  if (question && (others.length > 0 || answers.length > 0)) {
+    postponed.set(question, { ...run, actions: [...others, ...answers] });
+  }
   return refused;
 }
 
-const FIRST_OPTION: SimAction = { type: 'ask', request: { type: 'choose', option: 0 } };
+/** Applies the user's answer, and then the actions that `rerun` has postponed for it. */
+export function answerAndContinue(player: Player, answer: SimAction): void {
+  const rest = player.question && postponed.get(player.question);
+  player.act(answer);
+  if (rest !== undefined) rerun(player, rest);
+}
 
-/** Stops at a question if `nextAnswer` returns none. */
-function runAndAnswer(
-  player: Player,
-  place: DrivenRun['end'],
-  nextAnswer: () => SimAction | undefined,
-): void {
+/** Removes the answers that it gives. Stops at a question for which it has none. */
+function runAndAnswer(player: Player, place: DrivenRun['end'], answers: PlacedAction[]): void {
   for (runTo(player, place); player.question !== undefined; runTo(player, place)) {
-    const answer = nextAnswer();
+    const { question } = player;
+    const at = answers.findIndex(({ action }) => optionOf(action, question) >= 0);
+    const [answer] = at < 0 ? [] : answers.splice(at, 1);
     if (answer === undefined) return;
-    player.act(answer);
+    const option = optionOf(answer.action, question);
+    player.act({ type: 'ask', request: { type: 'choose', option } });
   }
 }
 
@@ -104,6 +132,7 @@ function identify(flight: Flight, all: readonly Flight[]): MessageIdentity {
 
 function runTo(player: Player, { step, at }: DrivenRun['end']): void {
   const { session } = player;
+  if (at < session.now) return;
   const isThere = (): boolean => {
     const next = session.nextAt() ?? Number.POSITIVE_INFINITY;
     return next > at || (next === at && session.steps >= step);

@@ -25,6 +25,8 @@ export interface SharedMoment {
   readonly tab: string;
   /** The address of each family's selected member. */
   readonly members?: readonly string[];
+  /** The path of the selected child. */
+  readonly child?: string | undefined;
 }
 
 export interface SharedStory {
@@ -41,6 +43,7 @@ export function addMoment(parts: URLSearchParams, moment: SharedMoment): void {
   if (chosen.type !== 'none') parts.set('chosen', chosenText(chosen));
   parts.set('tab', tab);
   for (const member of moment.members ?? []) parts.append('member', member);
+  if (moment.child !== undefined) parts.set('child', moment.child);
 }
 
 /** Returns undefined if the link names no moment. Malformed parameters are ignored. */
@@ -52,7 +55,9 @@ export function momentFrom(hash: string): SharedMoment | undefined {
   const tab = /^\w{1,20}$/.exec(parts.get('tab') ?? '')?.[0] ?? '';
   const chosen = chosenFrom(parts.get('chosen') ?? '');
   const members = parts.getAll('member');
-  return { position, time, chosen, tab, ...(members.length > 0 && { members }) };
+  const child = parts.get('child');
+  const selected = { ...(members.length > 0 && { members }), ...(child !== null && { child }) };
+  return { position, time, chosen, tab, ...selected };
 }
 
 export function storyFrom(hash: string): SharedStory | undefined {

@@ -1,22 +1,35 @@
 /** Lets the playground act on a simulated system, and read the state of its checks. */
-import type { AnyEventObject } from 'xstate';
-import type { Envelope } from '../../../../actors/ports.js';
+import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import type { Observation } from '../../../../actors/actor.js';
+import type { Address, Envelope, Micros } from '../../../../actors/ports.js';
 import { messageOf } from '../../../runtime/support/errors.js';
+import { childTableOf, ROOT } from '../../../services/system/child-table.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import {
   APPLICATION,
   memberAddress,
+  memberOf,
   outgoing,
 } from '../../../services/system/messaging/addresses.js';
 import { encodeMessage } from '../../../services/system/messaging/messages.js';
 import { requestsOf } from '../../../services/system/requests.js';
+import type { Effect } from '../../../services/system/stepping/stepper.js';
 import type { Scenario, ScenarioRequest, ScenarioRun } from '../../sim/scenario.js';
 import type { Endpoint, Simulation } from '../../sim/simulation.js';
 import { simulatedNames } from '../../system-sim/families.js';
 import { isIdle } from '../../system-sim/recovery.js';
 import type { SystemScenarioRun } from '../../system-sim/scenario.js';
-import { CREATE_TYPE, eventOf, inputFor, inputsOf, shownEventOf } from '../live/system-requests.js';
-import { type Question, UserChoices } from './user-choices.js';
+import type { StubRun } from '../../system-sim/stubs.js';
+import { childAddress, machinePathOf } from '../live/child-states.js';
+import {
+  CREATE_TYPE,
+  eventOf,
+  forChild,
+  inputFor,
+  inputsOf,
+  shownEventOf,
+} from '../live/system-requests.js';
+import { type Asker, type Question, UserChoices } from './user-choices.js';
 
 export interface CheckState {
   /** For example `invariant`, or `sometimes retries`. */
@@ -49,8 +62,9 @@ export function withControls(scenario: Scenario, system: SystemDefinition): Scen
       const choices = new UserChoices(world.sim);
       const requests = new SimulatedRequests(world.sim, system, choices);
       const run = scenario.start(world) as SystemScenarioRun;
-      run.simulated.stubs.chooser = (...call) =>
-        requests.hasSentEvent ? choices.pick(...call) : undefined;
+      run.simulated.onStep = (name, step) => requests.noteStep(name, step);
+      run.simulated.stubs.chooser = (call, options) =>
+        requests.hasSentEvent ? choices.pick(requests.askerOf(call), options) : undefined;
       let hasFinished = false;
       return {
         ...run,
@@ -107,6 +121,12 @@ class SimulatedRequests {
   readonly #choices: UserChoices;
   /** The messages by their numbers. The playground's limit on events bounds them. */
   readonly #sent: Envelope[] = [];
+  /** The latest snapshot of each member. */
+  readonly #members = new Map<Address, AnyMachineSnapshot>();
+  /** The time of the user's last event for each actor and member. */
+  readonly #sentAt = new Map<Address, Micros>();
+  /** That time at the first attempt of each invoke, by its idempotency key. */
+  readonly #causes = new Map<string | undefined, Micros | undefined>();
   /** The first event creates it, so that a run without one is the same as in the search. */
   #application: Endpoint | undefined;
 
@@ -119,6 +139,31 @@ class SimulatedRequests {
 
   get hasSentEvent(): boolean {
     return this.#application !== undefined;
+  }
+
+  noteStep(name: Address, { after, effects }: Observation): void {
+    if (memberOf(name) !== undefined) this.#members.set(name, after as AnyMachineSnapshot);
+    for (const effect of effects as readonly Effect[]) {
+      if (effect.type !== 'invoke' || this.#causes.has(effect.invoke.key)) continue;
+      this.#causes.set(effect.invoke.key, this.#sentAt.get(name));
+    }
+  }
+
+  askerOf({ name, invoke, stub }: StubRun): Asker {
+    const root = this.#snapshotOf(name);
+    const job = childTableOf(root)?.byNumber.get(invoke.child ?? ROOT);
+    // An abandoned promise can still run, and another child may have its number by then.
+    const path = root && job?.ref.id === invoke.id ? machinePathOf(root, job) : undefined;
+    const { key, attempt = 1 } = invoke;
+    const caller = childAddress(name, path);
+    return { caller, stub: stub.name, cause: this.#causes.get(key), attempt };
+  }
+
+  #snapshotOf(name: Address): AnyMachineSnapshot | undefined {
+    if (memberOf(name) !== undefined) return this.#members.get(name);
+    return this.#sim.actor(name).isAlive
+      ? (this.#sim.state(name) as AnyMachineSnapshot)
+      : undefined;
   }
 
   perform(request: ScenarioRequest): void {
@@ -135,11 +180,14 @@ class SimulatedRequests {
     let message: ReturnType<typeof outgoing>;
     try {
       const to = names.families.has(name) ? memberAddress(name, String(request['key'])) : name;
-      const event = request.type === 'send' ? eventOf(request) : this.#listed(request);
+      const { child } = request;
+      const given = request.type === 'send' ? eventOf(request) : this.#listed(request);
+      const event = child === undefined ? given : forChild(this.#snapshotOf(to), child, given);
       const input = inputFor(inputsOf(requestsOf(this.#system)), name, event);
       const kind = event.type === CREATE_TYPE && to !== name ? 'create' : 'event';
       const body = encodeMessage(kind, event, { isStrict: false, mayCreate: true, input });
       message = outgoing(names, { from: APPLICATION, to }, body);
+      this.#sentAt.set(to, this.#sim.now);
     } catch (cause) {
       throw new RangeError(messageOf(cause), { cause });
     }

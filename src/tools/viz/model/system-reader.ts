@@ -2,10 +2,13 @@
  * Reads single actors and members of a user's system, and lists the members of a family. A
  * recording answers for the moment shown. A running system answers for the present, with a delay.
  */
+import type { AnyMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import { requestsOf } from '../../../services/system/requests.js';
+import { stateValueOf } from '../../../services/system/step-details.js';
+import { childListOf, childrenByPath, contextOf } from '../live/child-states.js';
 import {
   type Backlog,
   type Example,
@@ -25,11 +28,12 @@ import { contextData } from './system-text.js';
 import { waitingAt } from './waiting-messages.js';
 
 export const NO_MEMBER = 'no member has this key';
+const NO_CHILD = 'the child has ended';
 
 /** A string says why there is no result. It is empty while the first answer is pending. */
 export interface SystemReader {
-  /** `key` selects the member if the actor is a family. */
-  read(actor: string, key?: string): InstanceState | string;
+  /** `key` selects the member if the actor is a family. `child` is the path of a child. */
+  read(actor: string, key?: string, child?: string): InstanceState | string;
   list(query: MemberQuery): KeyPage | string;
   /** The system's `requests`. */
   examples(): readonly Example[];
@@ -55,16 +59,26 @@ class RecordingReader implements SystemReader {
     this.#player = player;
   }
 
-  read(actor: string, key?: string): InstanceState | string {
+  read(actor: string, key?: string, child?: string): InstanceState | string {
     const { recording, position, time } = this.#player;
     const owner = recording.stateOf(actor, position);
     if (owner.value === null) return `${actor} is down`;
     const address = key === undefined ? actor : memberAddress(actor, key);
-    const own = { value: owner.value, context: Object(owner.snapshot).context };
+    const snapshot = owner.snapshot as AnyMachineSnapshot | undefined;
+    const own = { value: owner.value, context: snapshot?.context, snapshot };
     const state = key === undefined ? own : recording.members.at(address, position, owner);
     if (state === undefined) return NO_MEMBER;
-    const timers = recording.timers.at(address, position, time, owner);
-    return { value: state.value, context: contextData(state.context, recording), timers };
+    const pending = recording.timers.at(address, position, time, owner);
+    const timers = pending.filter((it) => it.child === child);
+    if (child === undefined) {
+      const children = childListOf(state.snapshot);
+      const context = contextData(state.context, recording);
+      return { value: state.value, context, timers, ...(children && { children }) };
+    }
+    const found = childrenByPath(state.snapshot).get(child);
+    if (found === undefined) return NO_CHILD;
+    const context = contextData(contextOf(found), recording);
+    return { value: stateValueOf(found.snapshot), context, timers };
   }
 
   /** An exception ends a simulation, so no member of a recording has failed. */
@@ -133,9 +147,14 @@ class LiveReader implements SystemReader {
     this.#onAnswer = onAnswer;
   }
 
-  read(actor: string, key = ''): InstanceState | string {
-    const { value, receivedAtMs } = this.#ask({ type: 'member', actor, key });
-    const state = (value ?? NO_MEMBER) as InstanceState | string;
+  read(actor: string, key = '', child?: string): InstanceState | string {
+    const { value, receivedAtMs } = this.#ask({
+      type: 'member',
+      actor,
+      key,
+      ...(child && { child }),
+    });
+    const state = (value ?? (child ? NO_CHILD : NO_MEMBER)) as InstanceState | string;
     if (typeof state === 'string') return state;
     // The timers of the present would not match the chart of an earlier moment.
     if (!this.#player.isAtEnd) return { ...state, timers: [] };

@@ -8,6 +8,7 @@ import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import { leavesOf } from '../../../runtime/xstate/snapshots.js';
+import { destinationOf, FOR_CHILD } from '../../../services/system/child-table.js';
 import { decodeMessage, labelOf } from '../../../services/system/messaging/messages.js';
 import { eventName, eventText, stateText, valueText } from '../../system-sim/words.js';
 import type { ActorState } from './actor-state.js';
@@ -59,10 +60,39 @@ export function changedLeaves(from: StateValue, to: StateValue): string[] {
   return leavesOf(to).filter((it) => !before.includes(it));
 }
 
-export function transitionText({ event, from, to }: Transition): string {
-  if (from === null) return `starts in ${statesText(to)}`;
-  const same = leavesOf(to).length > 1 ? 'stays in its states' : `stays in ${statesText(to)}`;
-  return `${eventName(event)}: ${changeText(from, to) || same}`;
+/** Names the event of a step, with its error if it has one. */
+export function causeText({ event, error }: Transition): string {
+  return error === undefined ? eventName(event) : `${eventName(event)} (${error})`;
+}
+
+/** Says what the receiver of the event has done, and then what the rest of its tree has done. */
+export function transitionText(step: Transition): string {
+  const { actor, from, to, taken, receiver, children = [] } = step;
+  const own = children.find(({ path }) => path === receiver);
+  const others = children.filter((it) => it !== own).map((it) => partText(it.path, it));
+  const hasRootMoved = taken !== undefined && receiver !== undefined;
+  if (hasRootMoved) others.push(partText(actor, { from, to }));
+  const first = receiver === undefined ? moveText({ from, to }) : own && moveText(own);
+  const start = from === null ? first : [causeText(step), first ?? []].flat().join(': ');
+  const more = others.length > PARTS_MAX ? [`${others.length - PARTS_MAX} more`] : [];
+  return [start, ...others.slice(0, PARTS_MAX), ...more].join('; ');
+}
+
+type Part = Pick<NonNullable<Transition['children']>[number], 'from' | 'to' | 'end'>;
+
+/** A step names at most this many machines after the receiver. */
+const PARTS_MAX = 6;
+const ENDS = { done: 'finishes', error: 'throws', stopped: 'is stopped' } as const;
+
+function partText(name: string, part: Part): string {
+  const hasChanged = part.from !== null && changeText(part.from, part.to) !== '';
+  return `${name}${hasChanged ? ':' : ''} ${moveText(part)}`;
+}
+
+function moveText({ from, to, end }: Part): string {
+  const change = from === null ? `starts in ${statesText(to)}` : changeText(from, to);
+  if (end !== undefined) return change ? `${change}, and ${ENDS[end]}` : ENDS[end];
+  return change || (leavesOf(to).length > 1 ? 'stays in its states' : `stays in ${statesText(to)}`);
 }
 
 /** Lists the fields of a context or an event, from the result of `readableCopy`. */
@@ -73,7 +103,9 @@ export function fieldsOf(copy: unknown): Field[] {
 
 /** A busy system records some messages without their payload, and a large one only in part. */
 export function eventTypeOf({ payload }: Flight): string {
-  return (payload && labelOf(payload)) ?? 'message';
+  const type = (payload && labelOf(payload)) ?? 'message';
+  if (type !== FOR_CHILD) return type;
+  return (payload && decodeMessage(payload))?.event['event']?.type ?? type;
 }
 
 /** True for the reply with which an actor acknowledges a `send` or a `create`. */
@@ -92,7 +124,9 @@ export function eventFieldsOf({ payload }: Flight): Field[] {
 export function flightText(flight: Flight): string {
   const message = flight.payload && decodeMessage(flight.payload);
   if (!message) return `${eventTypeOf(flight)}(…)`;
-  return eventText({ ...Object(readableCopy(message.event)), type: message.event.type });
+  const { to, event = message.event } = destinationOf(message.event) ?? {};
+  const text = eventText({ ...Object(readableCopy(event)), type: event.type });
+  return typeof to === 'object' ? `${text} for a child` : text;
 }
 
 /** Shortens the middle of a name, because the names of peers usually differ at the end. */

@@ -1,15 +1,19 @@
 /** The pending timers of the actors and members of a simulated system. */
+import type { AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../../actors/actor.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
+import type { StepDetails } from '../../../runtime/trace/record.js';
+import { childTableOf, ROOT } from '../../../services/system/child-table.js';
+import { errorText } from '../../../services/system/step-details.js';
 import type { Effect } from '../../../services/system/stepping/stepper.js';
+import { machinePathOf } from '../live/child-states.js';
 import type { PendingTimer } from '../live/system-requests.js';
 import type { ActorState } from './actor-state.js';
 import { Track } from './track.js';
 
-interface SetTimer {
+interface SetTimer extends Omit<PendingTimer, 'remainingMs'> {
   readonly name: string;
-  readonly event: string;
   /** The due time on the actor's clock. */
   readonly due: Micros;
   /** True if the event goes to another actor or an invoke, so that no step shows its delivery. */
@@ -27,9 +31,19 @@ export class Timers {
     for (const effect of step.effects as readonly Effect[]) {
       if (effect.type === 'cancelTimer') timers = timers.filter((it) => it.name !== effect.name);
       if (effect.type !== 'setTimer') continue;
-      const { event, to = address, invoke } = effect.timer;
-      const leaves = to !== address || invoke !== undefined;
-      timers.push({ name: effect.name, event: event.type, due: clock + effect.micros, leaves });
+      const { name, micros, timer, failed } = effect;
+      const { event, to = address, invoke } = timer;
+      const root = step.after as AnyMachineSnapshot;
+      const number = timer.attempt === undefined ? timer.owner : timer.child;
+      const child = machinePathOf(root, childTableOf(root)?.byNumber.get(number ?? ROOT));
+      timers.push({
+        name,
+        event: event.type,
+        due: clock + micros,
+        leaves: to !== address || invoke !== undefined,
+        ...(child !== undefined && { child }),
+        ...(failed && { failed: { attempt: failed.attempt, error: errorText(failed.error) } }),
+      });
     }
     if (timers.length > 0 || track.last?.length) track.set(position, timers);
   }
@@ -41,7 +55,9 @@ export class Timers {
     return timers
       .filter(({ due, leaves }) => due > clock || !leaves)
       .sort((a, b) => a.due - b.due)
-      .map(({ event, due }) => ({ event, remainingMs: Math.max(0, due - clock) / 1000 }));
+      .map(({ name: _, leaves: __, due, ...timer }) => {
+        return { ...timer, remainingMs: Math.max(0, due - clock) / 1000 };
+      });
   }
 
   drop(count: number): void {
@@ -51,6 +67,19 @@ export class Timers {
   truncate(length: number): void {
     for (const track of this.#tracks.values()) track.truncate(length);
   }
+}
+
+/** Describes a failed attempt without its actor, in the visualizer and in the terminal. */
+export function retryText(retry: NonNullable<StepDetails['retry']>, error: string): string {
+  const { promise, attempt, maxAttempts, delayMs } = retry;
+  const failure = `attempt ${attempt} of ${maxAttempts} failed: ${error}`;
+  return `runs ${promise}: ${failure}; retry ${remainingText(delayMs)}`;
+}
+
+/** For example `attempt 1 failed: no answer; retry in 12 s`. Undefined for any other timer. */
+export function backoffText({ failed, remainingMs }: PendingTimer): string | undefined {
+  if (failed === undefined) return undefined;
+  return `attempt ${failed.attempt} failed: ${failed.error}; retry ${remainingText(remainingMs)}`;
 }
 
 const UNITS = [

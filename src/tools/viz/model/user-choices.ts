@@ -7,10 +7,17 @@ import type { SimAction } from '../../sim/index.js';
 import type { Simulation } from '../../sim/simulation.js';
 import { valueText } from '../../system-sim/words.js';
 
-export interface Question {
-  /** The actor or the member that invokes the stub. */
+/** The call of a stub, in terms that an edit of the code does not change. */
+export interface Asker {
+  /** The actor, the member or the child that invokes the stub. */
   readonly caller: string;
   readonly stub: string;
+  /** The time of the user's last event for the caller before the invoke's first attempt. */
+  readonly cause: number | undefined;
+  readonly attempt: number;
+}
+
+export interface Question extends Asker {
   readonly options: readonly string[];
   /** The options that the user has already picked for the same step. */
   readonly earlier: readonly string[];
@@ -27,6 +34,26 @@ interface StepChoices {
 
 export function isAnswer(action: SimAction): boolean {
   return action.type === 'ask' && action.request.type === 'choose';
+}
+
+/** Adds the question and the option's text to an answer, so that it still fits after an edit. */
+export function withQuestion(answer: SimAction, question: Question | undefined): SimAction {
+  if (answer.type !== 'ask' || question === undefined) return answer;
+  const label = question.options[Number(answer.request['option'])];
+  return { ...answer, request: { ...answer.request, question: keyOf(question), label } };
+}
+
+/** Returns the position that an earlier answer has among the options now, or -1 if it has none. */
+export function optionOf(answer: SimAction, question: Question): number {
+  if (answer.type !== 'ask' || answer.request['question'] !== keyOf(question)) return -1;
+  const { label, option } = answer.request;
+  // Two options can have the same text.
+  if (question.options[Number(option)] === label) return Number(option);
+  return question.options.indexOf(String(label));
+}
+
+function keyOf({ caller, stub, cause, attempt, earlier }: Question): string {
+  return JSON.stringify([caller, stub, cause, attempt, earlier]);
 }
 
 export class UserChoices {
@@ -48,7 +75,7 @@ export class UserChoices {
   }
 
   /** Returns undefined if the user has not answered. The seed then decides. */
-  pick(caller: string, stub: string, values: readonly unknown[]): number | undefined {
+  pick(asker: Asker, values: readonly unknown[]): number | undefined {
     if (values.length === 1) return 0;
     const choices = this.#choicesOf(this.#sim.kernel.steps);
     // Quotation marks are needed only to tell a string from another value.
@@ -60,7 +87,7 @@ export class UserChoices {
       choices.picked.push(option);
       return position;
     }
-    choices.unanswered ??= { caller, stub, options, earlier: [...choices.picked] };
+    choices.unanswered ??= { ...asker, options, earlier: [...choices.picked] };
     return undefined;
   }
 

@@ -13,8 +13,10 @@ import type { MarkKind } from '../model/marks.js';
 import { Pacing, stepVisibly } from '../model/pacing.js';
 import type { Playback } from '../model/playback.js';
 import { Player, type Setup } from '../model/player.js';
+import { answerAndContinue } from '../model/rerun.js';
 import type { Chosen } from '../model/shared-moment.js';
 import { readerOf, type SystemReader } from '../model/system-reader.js';
+import { isAnswer } from '../model/user-choices.js';
 import { checkHistories, type Verdict } from '../model/verdict.js';
 import { type Broken, brokenAt } from '../model/violation.js';
 import { type Level, LevelPlayer } from '../stories/level.js';
@@ -78,6 +80,8 @@ export class App {
   unreached: readonly { readonly path: string; readonly actors: readonly string[] }[] = [];
   /** The key of each family's selected member. It outlasts the selection of the family. */
   readonly memberKeys = new Map<string, string>();
+  /** The path of the child whose chart is shown, if the shown actor or member has such a child. */
+  selectedChild: string | undefined;
   /** The members that a family's chart lists. */
   memberQuery: MemberQuery | undefined;
   /** Undefined unless the run has the states of single members. */
@@ -156,6 +160,7 @@ export class App {
     this.player = player;
     this.reader = readerOf(player, () => this.changed());
     this.memberKeys.clear();
+    this.selectedChild = undefined;
     this.memberQuery = undefined;
     this.story = story;
     this.#restore = undefined;
@@ -207,6 +212,11 @@ export class App {
     if (key === undefined) this.memberKeys.delete(family);
     else this.memberKeys.set(family, key);
     this.select({ type: 'actor', actor: family });
+  }
+
+  selectChild(path: string | undefined): void {
+    this.selectedChild = path;
+    this.changed();
   }
 
   showLive(tab: LiveTab, group = this.liveChoice.group): void {
@@ -287,7 +297,8 @@ export class App {
         const offer = button('Undo', () => this.undo(), { key: 'U' });
         this.notify('The run branches from here.', { offer });
       }
-      this.player.act(action);
+      if (simulated !== undefined && isAnswer(action)) answerAndContinue(simulated, action);
+      else this.player.act(action);
       this.hasActed = true;
       this.changed();
       if (!simulated?.isPaced) return;
@@ -307,12 +318,21 @@ export class App {
     const { position, time } = player;
     const { driven } = player.session;
     const restoreStory = story?.checkpoint();
+    const { selection, selectedChild } = this;
+    const memberKeys = [...this.memberKeys];
+    const isAsking = player.question !== undefined;
     return () => {
       player.restore(driven);
+      // The step of the question is not a part of the run, so the player must try it again.
+      if (isAsking) player.stepForward();
       restoreStory?.();
       if (story === undefined) this.show(player);
       else this.openStory(story);
       player.seekMoment(position, time);
+      for (const [family, key] of memberKeys) this.memberKeys.set(family, key);
+      this.selectChild(selectedChild);
+      // A message is an object of the recording that the branch has discarded.
+      if (selection.type === 'actor') this.select(selection);
     };
   }
 

@@ -6,7 +6,7 @@ import { isSendable, statesOfChart } from '../model/chart-events.js';
 import { countLabel } from '../model/chart-scene.js';
 import { initialPaths } from '../model/receivers.js';
 import type { Recording } from '../model/recording.js';
-import { badgeAreaFor, layoutOptionsOf } from './badge-layout.js';
+import { badgeAreaFor, badgeAreaOf, layoutOptionsOf } from './badge-layout.js';
 import type { Chart } from './chart-drawings.js';
 
 /** A user's chart with at most this many states, including its root, lists its events in them. */
@@ -30,7 +30,8 @@ export function machineChartOf(source: ChartSource, recording: Recording, frame:
     const isFamily = recording.stateOf(name, recording.length).members !== undefined;
     return isFamily ? countLabel(recording.nameOf(name), WIDEST_COUNT) : recording.nameOf(name);
   });
-  const badges = badgeAreaFor(labels);
+  // No actor runs the chart of a child, and the number of children changes.
+  const badges = names.length === 0 ? badgeAreaOf('') : badgeAreaFor(labels);
   const model: ChartModel = JSON.parse(text ?? '');
   const foldEvents = statesOf(model.root).length > UNFOLDED_STATES_MAX;
   const layoutOptions = (isNarrow: boolean) => ({

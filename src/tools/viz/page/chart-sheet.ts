@@ -51,6 +51,7 @@ export class ChartSheet {
   /** `extra` is an additional button to show next to the caption. */
   constructor(app: App, extra?: HTMLElement) {
     this.#app = app;
+    this.#own.hidden = true;
     this.#lookup = new MemberLookup(app);
     const viewer = this.#viewer;
     const hideTools = (): void => {
@@ -94,20 +95,27 @@ export class ChartSheet {
 
   draw(subject: Subject): void {
     const scene = this.#sceneOf(subject);
-    const { chart, title, instances, changes, actors = [] } = scene;
+    const { actors = [] } = scene;
     const { recording, position } = this.#app.player;
     const families = actors.filter((it) => recording.stateOf(it, position).members);
     this.#lookup.draw(
       families.find((it) => 'actor' in subject && it === subject.actor) ?? families[0],
     );
+    this.drawScene(scene, machineMarksOf(this.#app, scene));
+  }
+
+  drawScene(scene: Scene, marks: MachineMarks): void {
+    const { chart, title, instances, changes, actors = [] } = scene;
+    const { recording, position } = this.#app.player;
     const badges = actors.length;
-    if (chart !== this.#chart || badges !== this.#badges) this.#load(chart);
+    // A running system repeats the charts of the children in each answer.
+    const isSame = chart?.id === this.#chart?.id && chart?.text === this.#chart?.text;
+    if (!isSame || badges !== this.#badges) this.#load(chart);
     this.#badges = badges;
     const down = instances
       .filter(({ name, value }) => value === null && hasCrashed(recording.stateOf(name, position)))
       .map(({ label }) => label);
     setText(this.#down, down.length === 0 ? '' : `down: ${down.join(', ')}`);
-    const marks = machineMarksOf(this.#app, scene);
     const key = JSON.stringify([title, instances, changes[0], marks]);
     if (key === this.#drawn) return;
     this.#drawn = key;
@@ -179,7 +187,8 @@ export class ChartSheet {
     });
   }
 
-  #selectBadge({ name, path }: Instance): void {
+  #selectBadge({ name, path, child }: Instance): void {
+    if (child !== undefined) this.#app.selectChild(child);
     if (path !== undefined) this.#lookup.list(name, path);
     if (this.#subject?.type === 'task') this.#app.select({ type: 'task', task: name });
     if (this.#subject?.type === 'actor') this.#app.select({ type: 'actor', actor: name });

@@ -8,6 +8,7 @@ import { actorsByChart } from '../model/chart-source.js';
 import type { App, View } from './app.js';
 import { ChartSheet } from './chart-sheet.js';
 import { subjectOf } from './chart-subject.js';
+import { ChildrenView } from './children-view.js';
 import { button, byId, h, set } from './dom.js';
 import { presentationOf } from './presentation.js';
 
@@ -23,6 +24,7 @@ export class ChartView implements View {
   readonly #pinned = new Map<ChartSheet, Subject>();
   /** One sheet for each machine of a user's system. The first is `#sheet`. */
   readonly #machines: ChartSheet[];
+  readonly #children: ChildrenView;
   /** Chooses the machine while only one chart is shown. */
   readonly #choices = h('nav', {
     class: 'topics machines',
@@ -37,15 +39,16 @@ export class ChartView implements View {
   constructor(app: App, parent: HTMLElement) {
     this.#sheet = new ChartSheet(app);
     this.#machines = [this.#sheet];
+    this.#children = new ChildrenView(app);
     const find = (): void => {
       byId('tab-chart').click();
-      for (const sheet of [...this.#machines, ...this.#pinned.keys()]) sheet.showTools();
+      for (const sheet of [...this.#userSheets, ...this.#pinned.keys()]) sheet.showTools();
     };
     const title = 'Pin this chart, then select another actor or shard';
     byId('menu-chart').append(
       button('Find and zoom', find),
       button('Details', () => {
-        for (const sheet of this.#machines) sheet.toggleDetails();
+        for (const sheet of this.#userSheets) sheet.toggleDetails();
       }),
       button('Compare', () => this.#pin(app), { title, class: 'built-in' }),
     );
@@ -60,16 +63,29 @@ export class ChartView implements View {
     }).observe(parent);
   }
 
+  get #userSheets(): ChartSheet[] {
+    return [...this.#machines, this.#children.sheet];
+  }
+
   reset(): void {
     document.querySelector<HTMLDialogElement>('dialog.chart-code')?.close();
-    for (const sheet of this.#machines) sheet.reset();
+    for (const sheet of this.#userSheets) sheet.reset();
     for (const sheet of this.#pinned.keys()) this.#unpin(sheet);
   }
 
   drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
     const subjects = this.#fitting(app, presentationOf(app).chartSubjects(app));
-    if (subjects.length !== this.#machines.length) for (const it of this.#machines) it.invalidate();
+    const owner = this.#children.ownerAmong(actorsOf(subjects));
+    const section = this.#children.element;
+    if (
+      subjects.length !== this.#machines.length ||
+      section.isConnected !== (owner !== undefined)
+    ) {
+      for (const it of this.#machines) it.invalidate();
+    }
+    if (owner === undefined) section.remove();
+    else if (!section.isConnected) this.#element.after(section);
     for (const sheet of this.#machines.splice(subjects.length)) sheet.element.remove();
     // Add all sheets before any is drawn, because a chart's layout depends on its sheet's size.
     while (this.#machines.length < subjects.length) {
@@ -79,6 +95,7 @@ export class ChartView implements View {
     }
     for (const [at, subject] of subjects.entries()) this.#machines[at]?.draw(subject);
     for (const [sheet, subject] of this.#pinned) sheet.draw(subject);
+    if (owner !== undefined) this.#children.draw(owner);
   }
 
   /** Returns all subjects if their charts fit, and otherwise the chosen one. */
@@ -126,4 +143,12 @@ export class ChartView implements View {
     sheet.element.remove();
     this.#pinned.delete(sheet);
   }
+}
+
+/** The actors of the subjects, beginning with the selected one. */
+function actorsOf(subjects: readonly Subject[]): string[] {
+  return subjects
+    .filter((it) => it.type === 'actor')
+    .sort((a, b) => Number(b.isSelected) - Number(a.isSelected))
+    .map(({ actor }) => actor);
 }

@@ -10,7 +10,7 @@ import type { Flight } from '../model/flights.js';
 import { textOf } from '../model/message-text.js';
 import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
 import { memberFieldsOf, statesText } from '../model/system-text.js';
-import { remainingText } from '../model/timers.js';
+import { backoffText, remainingText } from '../model/timers.js';
 import { obstacleOf, obstacleText } from '../model/waiting-messages.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
@@ -140,8 +140,9 @@ function memberFacts(member: InstanceState): Fact[] {
 }
 
 function timerFacts(instance: InstanceState | undefined): Fact[] {
-  return (instance?.timers ?? []).map(({ event, remainingMs }) => {
-    return ['timer', `${eventName(event)}: ${remainingText(remainingMs)}`];
+  return (instance?.timers ?? []).map((timer) => {
+    const { event, remainingMs } = timer;
+    return ['timer', backoffText(timer) ?? `${eventName(event)}: ${remainingText(remainingMs)}`];
   });
 }
 

@@ -16,7 +16,10 @@ import {
 } from '../model/live-player.js';
 import type { App } from './app.js';
 import { showPlaceholder } from './dom.js';
+import { momentOf, restoreSelection } from './moment.js';
+import { remember, remembered } from './preferences.js';
 
+const SELECTION = 'conclave-selection ';
 const RECONNECT_MS = 1_000;
 /** A system that has sent nothing for this long is not responding. */
 const SILENCE_MS = 5 * HEARTBEAT_MS;
@@ -47,6 +50,7 @@ export class LiveSource implements LiveConnection {
     this.#app = app;
     this.#token = token;
     showPlaceholder('Connecting to the system …');
+    window.addEventListener('pagehide', () => this.#saveSelection());
     this.#connect();
   }
 
@@ -104,6 +108,7 @@ export class LiveSource implements LiveConnection {
       this.#app.changed();
       return;
     }
+    this.#saveSelection();
     this.#player = new LivePlayer({
       title,
       header,
@@ -121,6 +126,14 @@ export class LiveSource implements LiveConnection {
     this.#app.show(this.#player);
     this.#app.setSpeed(1);
     this.#app.play(true);
+    const saved = remembered(SELECTION + this.#token, 'sessionStorage');
+    if (saved !== null) restoreSelection(this.#app, JSON.parse(saved));
+  }
+
+  /** Keeps the selection in a user's system across a reload and a reconnect. */
+  #saveSelection(): void {
+    if (!this.takesEvents || this.#app.player !== this.#player) return;
+    remember(SELECTION + this.#token, JSON.stringify(momentOf(this.#app)), 'sessionStorage');
   }
 
   #setState(state: ConnectionState): void {

@@ -40,12 +40,14 @@ export function machineMarksOf(app: App, { actors = [] }: Scene): MachineMarks {
     : [];
   const key = memberKeys.get(actor);
   const state = shown.length === 1 ? instanceOf(app, actor) : undefined;
-  const timers = (state?.timers ?? []).map(
-    (it) => [it.event, remainingText(it.remainingMs)] as const,
-  );
+  const timers = timerMarksOf(state);
   if (key === undefined || state === undefined) return { receivers, timers, unreached };
   const member = { address: memberAddress(actor, key), active: activePaths(state.value) };
   return { receivers, member, timers, unreached };
+}
+
+export function timerMarksOf(state: InstanceState | undefined): MachineMarks['timers'] {
+  return (state?.timers ?? []).map((it) => [it.event, remainingText(it.remainingMs)]);
 }
 
 /** Returns the state of a user's actor, or of a family's selected member, if it is known. */
@@ -70,7 +72,7 @@ export function pressArrow(app: App, { receivers }: MachineMarks, label: Label):
   const able = receivers.filter((it) => sendableTypes(it, label).length > 0);
   const types = [...new Set(able.flatMap((it) => sendableTypes(it, label)))];
   const actors = able.map(({ actor }) => actor);
-  app.attempt(() => sendFromArrow(app, actors, types));
+  app.attempt(() => sendFromArrow(app, actors, types, able[0]?.child));
 }
 
 export function drawMachineMarks(drawing: Drawing, marks: MachineMarks): void {

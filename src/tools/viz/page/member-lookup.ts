@@ -2,14 +2,16 @@
 import { formatCount } from '../../../runtime/support/counts.js';
 import { type MemberCounts, NO_MEMBERS } from '../../../runtime/trace/samples.js';
 import { KEY_LENGTH_MAX } from '../../../services/system/messaging/addresses.js';
-import type { InstanceState, MemberQuery } from '../live/system-requests.js';
-import type { SystemReader } from '../model/system-reader.js';
-import { abbreviate, fieldsOf, statesText } from '../model/system-text.js';
+import type { MemberQuery } from '../live/system-requests.js';
+import { offeredKeys, unusedKey } from '../model/member-keys.js';
+import { NO_MEMBER, type SystemReader } from '../model/system-reader.js';
+import { abbreviate } from '../model/system-text.js';
 import type { App } from './app.js';
-import { button, fieldElement, h, set, setText } from './dom.js';
+import { button, h, set, setText } from './dom.js';
+import { InstanceLine } from './instance-line.js';
+import { takesEvents } from './system-actions.js';
 
 const KEY_CHARS_SHOWN = 32;
-const LISTED_KEYS_MAX = 6;
 
 export class MemberLookup {
   readonly #app: App;
@@ -19,9 +21,11 @@ export class MemberLookup {
     autocapitalize: 'off',
   });
   readonly #failed = button('', () => this.list(this.#family, undefined), { class: 'failed' });
-  /** The keys of the system's `requests`. */
   readonly #listed = h('span', { class: 'choices' });
-  readonly #result = h('output');
+  readonly #new = button('new key', () => {
+    this.#app.selectMember(this.#family, unusedKey(this.#app, this.#family));
+  });
+  readonly #result = new InstanceLine();
   readonly #heading = h('b');
   readonly #keys = h('span', { class: 'keys' });
   readonly #pages = h('span', { class: 'pages' });
@@ -36,11 +40,19 @@ export class MemberLookup {
   readonly element = h(
     'div',
     { hidden: true },
-    h('p', { class: 'member-lookup' }, this.#input, this.#listed, this.#failed, this.#result),
+    h(
+      'p',
+      { class: 'member-lookup' },
+      this.#input,
+      this.#listed,
+      this.#new,
+      this.#failed,
+      this.#result.element,
+    ),
     this.#list,
   );
   #family = '';
-  #drawn = { result: '', keys: '', listed: '' };
+  #drawn = { keys: '', listed: '' };
 
   constructor(app: App) {
     this.#app = app;
@@ -65,27 +77,28 @@ export class MemberLookup {
       set(this.#input, it, `select a key of ${family}`);
     const key = memberKeys.get(family);
     if (this.#input.value !== (key ?? '')) this.#input.value = key ?? '';
-    this.#drawMember(key === undefined ? '' : reader.read(family, key));
+    const member = key === undefined ? '' : reader.read(family, key);
+    const isNew = member === NO_MEMBER && takesEvents(this.#app);
+    this.#result.draw(isNew ? `${NO_MEMBER}; its first event creates one` : member);
     const counts = player.recording.stateOf(family, player.position).members ?? NO_MEMBERS;
     this.#failed.hidden = counts.failed === 0;
     setText(this.#failed, `${formatCount(counts.failed)} failed`);
     const query = memberQuery?.actor === family ? memberQuery : undefined;
     this.#list.hidden = query === undefined;
     if (query !== undefined) this.#drawList(reader, query, counts);
-    this.#drawListedKeys(reader, family);
+    this.#new.hidden = !takesEvents(this.#app);
+    this.#drawListedKeys(family);
     for (const it of this.element.querySelectorAll<HTMLElement>('[data-key]')) {
       set(it, 'aria-pressed', String(it.dataset['key'] === key));
     }
   }
 
-  #drawListedKeys(reader: SystemReader, family: string): void {
-    const { keys = [] } = reader.examples().find(({ actor }) => actor === family) ?? {};
+  #drawListedKeys(family: string): void {
+    const keys = offeredKeys(this.#app, family);
     const drawn = JSON.stringify([family, keys]);
     if (drawn === this.#drawn.listed) return;
     this.#drawn.listed = drawn;
-    this.#listed.replaceChildren(
-      ...keys.slice(0, LISTED_KEYS_MAX).map((it) => this.#keyButton(it)),
-    );
+    this.#listed.replaceChildren(...keys.map((it) => this.#keyButton(it)));
   }
 
   #keyButton(key: string): HTMLElement {
@@ -99,22 +112,6 @@ export class MemberLookup {
   #show(query: MemberQuery | undefined): void {
     this.#app.memberQuery = query;
     this.#app.changed();
-  }
-
-  #drawMember(member: InstanceState | string): void {
-    const shown = typeof member === 'string' ? member : { ...member, timers: [] };
-    const result = JSON.stringify(shown);
-    if (result === this.#drawn.result) return;
-    this.#drawn.result = result;
-    if (typeof member === 'string') this.#result.replaceChildren(member);
-    else {
-      const { value, context, exception } = member;
-      this.#result.replaceChildren(
-        h('b', {}, value === undefined ? '' : statesText(value)),
-        exception === undefined ? '' : h('span', { class: 'failed' }, `failed: ${exception}`),
-        ...fieldsOf(context).map(fieldElement),
-      );
-    }
   }
 
   #drawList(reader: SystemReader, query: MemberQuery, { failed, states }: MemberCounts): void {

@@ -64,6 +64,7 @@ export function momentOf(app: App): SharedMoment {
     chosen: chosenOf(app.selection),
     tab: tab?.id.replace(/^tab-/, '') ?? '',
     members: [...app.memberKeys].map(([family, key]) => memberAddress(family, key)),
+    child: app.selectedChild,
   };
 }
 
@@ -100,6 +101,12 @@ export function showMoment(app: App, hash: string): boolean {
 export function restoreMoment(app: App, moment: SharedMoment): void {
   app.isPlaying = false;
   app.player.seekMoment(moment.position, moment.time);
+  restoreSelection(app, moment);
+}
+
+/** Restores the selected actor, members, child and tab, at the moment that is shown. */
+export function restoreSelection(app: App, moment: SharedMoment): void {
+  app.selectChild(moment.child);
   for (const { family, key } of (moment.members ?? []).flatMap((it) => memberOf(it) ?? [])) {
     app.memberKeys.set(family, key.slice(0, KEY_LENGTH_MAX));
   }

@@ -29,6 +29,8 @@ export interface SavedRun {
   /** True if a lab test or a run with random faults had ended. The reload shows its new outcome. */
   readonly isFinished: boolean;
   readonly isPlaying: boolean;
+  /** True if a user's system was shown at its end, where the user plays it. */
+  readonly isAtEnd: boolean;
   readonly speed: number;
   /** False if the user has reloaded the page. */
   readonly isAfterEdit: boolean;
@@ -65,6 +67,7 @@ export function saveRun(app: App, fragment: string, { isAfterEdit = false } = {}
     isFinished: player.isOver && (player.test !== undefined || setup.isCalm !== true),
     // The run must reach its question again.
     isPlaying: isPlaying || (player.isAtEnd && player.question !== undefined),
+    isAtEnd: player.isPaced && player.isAtEnd,
     speed,
   };
   const run = cutShort?.session === session ? cutShort.saved : current;
@@ -113,7 +116,8 @@ export function resume(app: App, saved: SavedRun): void {
     restoreMoment(app, { ...end, chosen: { type: 'none' } });
   } else if (runsToEnd || remaining === undefined) restoreMoment(app, end);
   else {
-    restoreMoment(app, atSameTime(player, saved.moment));
+    const isAtEnd = saved.isAtEnd || saved.moment.time > player.time;
+    restoreMoment(app, isAtEnd ? end : atSameTime(player, saved.moment));
     app.play(saved.isPlaying);
   }
   forget(keyOf(), 'sessionStorage');
@@ -124,7 +128,9 @@ export function resume(app: App, saved: SavedRun): void {
   }
   const skipped = refused === 0 ? '' : ` Actions that are no longer possible: ${refused}.`;
   const news = saved.isAfterEdit ? 'Replayed the run with your edit.' : 'Restored your run.';
-  app.notify(news + skipped);
+  const isWaiting = player.question !== undefined && player.time < saved.driven.end.at;
+  const question = isWaiting ? ' A stub has a new question. The replay continues after it.' : '';
+  app.notify(news + skipped + question);
 }
 
 interface Reopened {

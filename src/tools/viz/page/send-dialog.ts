@@ -1,20 +1,30 @@
 /** The dialog in which the user writes an event for an actor or a member. */
 import { messageOf } from '../../../runtime/support/errors.js';
-import { APPLICATION, KEY_LENGTH_MAX } from '../../../services/system/messaging/addresses.js';
+import {
+  APPLICATION,
+  KEY_LENGTH_MAX,
+  memberAddress,
+} from '../../../services/system/messaging/addresses.js';
+import { childAddress } from '../live/child-states.js';
 import { CREATE_TYPE, type Example, eventOf, type SystemRequest } from '../live/system-requests.js';
-import { isSendable, matchesEvent, statesOfChart } from '../model/chart-events.js';
-import { keyThatHandles } from '../model/receivers.js';
+import {
+  type ChartSource,
+  isSendable,
+  matchesEvent,
+  statesOfChart,
+} from '../model/chart-events.js';
+import { offeredKeys, unusedKey } from '../model/member-keys.js';
+import { keyThatHandles, type Receiver } from '../model/receivers.js';
 import { abbreviate } from '../model/system-text.js';
 import type { App } from './app.js';
 import { button, dialogButtons, h, setText } from './dom.js';
 
 const EXAMPLE_CHARS_SHOWN = 40;
-/** The key for the first member of a family that lists none in `requests`. */
-const FIRST_KEY = '1';
 
 interface DialogOptions {
   /** The possible receivers. They have the same machine. */
   readonly actors: readonly string[];
+  readonly child?: Receiver['child'];
   readonly type?: string | undefined;
   readonly send: (request: Extract<SystemRequest, { type: 'send' }>) => void;
 }
@@ -43,12 +53,14 @@ class SendForm {
   readonly #fields = h('textarea', { rows: 4, placeholder: '{"amount": 5}', spellcheck: 'false' });
   readonly #examples = h('span', { class: 'choices' });
   readonly #problem = h('p', { class: 'problem', role: 'alert' });
+  readonly #child: Receiver['child'];
   #actor: string;
   /** The text that the form itself has put into the fields. Any other text is the user's. */
   #suggested = '';
 
-  constructor(app: App, { actors, type, send }: DialogOptions, close: () => void) {
+  constructor(app: App, { actors, child, type, send }: DialogOptions, close: () => void) {
     this.#app = app;
+    this.#child = child;
     this.#actor = actors[0] ?? '';
     const types = this.#types;
     if (types.length === 0) throw new RangeError(`${this.#actor} handles no events from outside.`);
@@ -59,7 +71,12 @@ class SendForm {
     const onsubmit = (submit: Event): void => {
       submit.preventDefault();
       const [key, event, fields] = [this.#key.value, this.#type.value, this.#fields.value];
-      const request = { type: 'send', actor: this.#actor, key, event, fields } as const;
+      const receiver = {
+        actor: this.#actor,
+        key,
+        ...(child && { key: child.key, child: child.path }),
+      };
+      const request = { type: 'send', ...receiver, event, fields } as const;
       try {
         eventOf(request);
       } catch (error) {
@@ -86,20 +103,24 @@ class SendForm {
     this.#showActor(this.#actor);
   }
 
+  get #chart(): ChartSource | undefined {
+    return this.#child?.chart ?? this.#app.player.recording.chartOf(this.#actor);
+  }
+
   get #transitions() {
-    const chart = this.#app.player.recording.chartOf(this.#actor);
-    return statesOfChart(chart).flatMap((it) => it.transitions);
+    return statesOfChart(this.#chart).flatMap((it) => it.transitions);
   }
 
   /** The events that any state handles. Without a chart, the user must write the type. */
   get #types(): string[] {
-    if (this.#app.player.recording.chartOf(this.#actor) === undefined) return ['*'];
+    if (this.#chart === undefined) return ['*'];
     const creations = this.#listed.filter(({ event }) => event === CREATE_TYPE);
     const types = [...creations, ...this.#transitions].map(({ event }) => event);
     return [...new Set(types.filter(isSendable))];
   }
 
   get #listed(): Example[] {
+    if (this.#child !== undefined) return [];
     return (this.#app.reader?.examples() ?? []).filter((it) => it.actor === this.#actor);
   }
 
@@ -107,15 +128,20 @@ class SendForm {
     const { player, memberKeys } = this.#app;
     const { members } = player.recording.stateOf(actor, player.position);
     this.#actor = actor;
-    setText(this.#heading, `Send an event to ${actor}`);
+    const child = this.#child;
+    const owner = child && members ? memberAddress(actor, child.key) : actor;
+    setText(this.#heading, `Send an event to ${childAddress(owner, child?.path)}`);
     for (const it of this.#receivers.children) it.ariaPressed = String(it.textContent === actor);
     const keys = this.#listed[0]?.keys ?? [];
-    this.#keyField.hidden = this.#key.disabled = members === undefined;
+    this.#keyField.hidden = this.#key.disabled = members === undefined || child !== undefined;
     this.#key.value = memberKeys.get(actor) ?? '';
-    if (members !== undefined) this.#suggestKey(keys[0] ?? (members.total === 0 ? FIRST_KEY : ''));
-    const choose = (key: string) => () => Object.assign(this.#key, { value: key });
+    if (members !== undefined)
+      this.#suggestKey(keys[0] ?? (members.total === 0 ? unusedKey(this.#app, actor) : ''));
+    const choose = (key: string) => Object.assign(this.#key, { value: key });
+    const offered = members === undefined ? [] : offeredKeys(this.#app, actor);
     this.#keys.replaceChildren(
-      ...(keys.length > 1 ? keys.map((it) => button(it, choose(it))) : []),
+      ...offered.map((it) => button(abbreviate(it, EXAMPLE_CHARS_SHOWN), () => choose(it))),
+      button('new key', () => choose(unusedKey(this.#app, actor))),
     );
     this.#showType();
   }

@@ -1,9 +1,9 @@
 /** Labels the space–time diagram with a user's times, states and events, or with a group's load. */
 
 import type { Flight } from '../model/flights.js';
-import { isSameValue } from '../model/moves.js';
+import { laneLabels } from '../model/lane-labels.js';
 import type { Playback } from '../model/playback.js';
-import { changedLeaves, eventTypeOf, statusText } from '../model/system-text.js';
+import { eventTypeOf } from '../model/system-text.js';
 import type { LoadInterval } from '../model/throughput.js';
 import { rateText } from '../model/traffic.js';
 import { timeText } from '../model/words.js';
@@ -16,8 +16,6 @@ const TICK_PIXELS = 100;
 export const LABEL_PIXELS = 11;
 /** The space that a state's name leaves free in its part of the line. */
 const LABEL_GAP = 6;
-/** Many steps of a busy actor change no state, so the search for the last change needs a limit. */
-const MOVES_SEARCHED_MAX = 2_000;
 
 /** The scale is not linear, so each tick is at a step, and shows that step's time. */
 export function drawStepTimes(pen: Pen, axis: TimeAxis, player: Playback, bottom: number): void {
@@ -47,19 +45,11 @@ export function drawStates(
   const { recording, position } = player;
   const last = Math.min(position, recording.positionAt(axis.right));
   let end = pen.context.canvas.clientWidth;
-  let left = MOVES_SEARCHED_MAX;
-  for (const [place, { from, to, member }] of recording.moves.before(actor, last)) {
-    if (left-- === 0) return;
-    if (member !== undefined || isSameValue(from, to)) continue;
-    const state = recording.stateOf(actor, place);
-    // The number of a family's members changes between its restarts.
-    if (state.members !== undefined && state.status !== 'down') continue;
+  for (const { place, whole, short, isDown } of laneLabels(recording, actor, last)) {
     const x = Math.max(GUTTER, axis.x(recording.timeOf(place)));
-    // Without space for all active states, the keys of those that have changed say most.
-    const keys = to === null ? [] : changedLeaves(from ?? {}, to).map((it) => it.split('.').at(-1));
-    const text = fitted(statusText(state), keys.join(' + '), end - x - LABEL_GAP);
+    const text = fitted(whole, short, end - x - LABEL_GAP);
     if (x > GUTTER) pen.line('--ink', 1, x, y - 5, x, y + 5);
-    if (text !== '') pen.label(text, state.status === 'down' ? '--bad' : '--ink', x + 4, y);
+    if (text !== '') pen.label(text, isDown ? '--bad' : '--ink', x + 4, y);
     end = x;
     if (x === GUTTER) return;
   }

@@ -1,10 +1,11 @@
 /** Sends the user's requests to a system of `defineSystem`. */
 
+import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import type { SimAction } from '../../sim/index.js';
-import type { SystemRequest } from '../live/system-requests.js';
+import { finishedText, type SystemRequest } from '../live/system-requests.js';
 import { hasFinished, matchesEvent } from '../model/chart-events.js';
 import { LivePlayer } from '../model/live-player.js';
-import { keyThatHandles } from '../model/receivers.js';
+import { keyThatHandles, type Receiver } from '../model/receivers.js';
 import { isSystemScenario } from '../model/scenarios.js';
 import { actionButton } from './action-button.js';
 import type { App } from './app.js';
@@ -35,16 +36,21 @@ export function sendButton(app: App, actor: string): HTMLElement[] {
  * Handles a click on an arrow, whose source is active in these actors. The playground sends at once
  * if the receiver is clear, and `requests` has exactly one event for the arrow.
  */
-export function sendFromArrow(app: App, actors: readonly string[], types: readonly string[]): void {
+export function sendFromArrow(
+  app: App,
+  actors: readonly string[],
+  types: readonly string[],
+  child: Receiver['child'],
+): void {
   const [actor = '', ...others] = actors;
-  const listed = (app.reader?.examples() ?? []).filter((it) => it.actor === actor);
+  const listed = (app.reader?.examples() ?? []).filter((it) => it.actor === actor && !child);
   const [example, second] = listed.filter(({ event }) =>
     types.some((it) => matchesEvent(it, event)),
   );
   const key = app.memberKeys.get(actor) ?? onlyKey(app, actor, types[0] ?? '', example?.keys ?? []);
   if (example && !second && others.length === 0 && key !== undefined && isSimulatedSystem(app)) {
     send(app, { type: 'request', actor, key, event: example.event });
-  } else showSendDialog(app, { actors, type: types[0], send: (it) => send(app, it) });
+  } else showSendDialog(app, { actors, child, type: types[0], send: (it) => send(app, it) });
 }
 
 /** Empty for a named actor. Undefined if the user must choose among the members of a family. */
@@ -73,15 +79,16 @@ function send(app: App, request: EventRequest): void {
     return;
   }
   if (status === 'paused') app.notify(`${actor} is paused. It handles the event when it resumes.`);
-  // Such an actor takes no step, so nothing else would tell the user.
-  if (members === undefined && hasFinished(recording.chartOf(actor), value)) {
-    app.notify(`${actor} is in a final state, so it ignores all events.`);
-  }
-  if (members !== undefined) app.selectMember(actor, key);
+  const state = members === undefined ? value : Object(app.reader?.read(actor, key)).value;
   // The call to a paused actor times out, although its event stays in the mailbox.
   const line = app.player instanceof LivePlayer ? app.player.line : undefined;
   if (line !== undefined && status === 'paused') void line.request(askSystem(request));
   else app.act(askSystem(request));
+  if (members !== undefined) app.selectMember(actor, key);
+  // Under `conclave run`, the answer to the request says this.
+  if (app.simulated !== undefined && hasFinished(recording.chartOf(actor), state)) {
+    app.notify(finishedText(members === undefined ? actor : memberAddress(actor, key)));
+  }
   // Otherwise a live view would stay in the past.
   if (app.simulated === undefined) app.toEnd();
 }

@@ -45,9 +45,11 @@ export class SystemView implements View {
     const { bodyClass, dataLabel } = presentationOf(app);
     const { recording } = app.player;
     const { length } = recording.actors;
-    // The chart of a family shares its pane with the lists of members.
+    // The chart of a family shares its pane with the lists of members, and a parent's with a child.
     const isLarge = (actor: string) =>
-      isLargeChart(recording.chartOf(actor)) || recording.stateOf(actor, recording.length).members;
+      isLargeChart(recording.chartOf(actor)) ||
+      recording.parents.has(actor) ||
+      recording.stateOf(actor, recording.length).members;
     const isTall = length <= STACKED_ACTORS_MAX && recording.actors.some(isLarge);
     document.body.classList.toggle('large-chart', isTall);
     document.body.classList.toggle('many-actors', length > FEW_ACTORS_MAX);
