@@ -264,7 +264,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   #statusesOf(stepper: MachineStepper): InvokeStatus[] {
     return stepper.state.invokes.map((invoke) => {
-      if (stepper.attemptTimerOf(invoke, 'next') !== undefined) return 'backoff';
+      if (stepper.work.attemptTimerOf(invoke, 'next') !== undefined) return 'backoff';
       // Any other invoke that has not started yet does so before this report leaves.
       const mayWait = this.host.slots?.limitOf(invoke) !== undefined || this.#isHeldBack(invoke);
       return mayWait && !this.running.has(invoke) ? 'waiting' : 'running';

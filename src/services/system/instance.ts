@@ -200,7 +200,8 @@ export class MachineInstance {
     if (isRetry) this.#forgetCrashes();
     if (stage.name !== 'recovering') return;
     for (const invoke of stage.stepper.state.invokes) {
-      const failure = stage.stepper.isPending(invoke) && this.#repeatOutcome(invoke, { isRetry });
+      const failure =
+        stage.stepper.work.isPending(invoke) && this.#repeatOutcome(invoke, { isRetry });
       if (!failure) continue;
       this.#crashOn({ ...failure, isFinal: true });
       return;
@@ -265,7 +266,7 @@ export class MachineInstance {
       return;
     }
     const before = stepper.checkpoint();
-    const timer = stepper.takeTimer(name);
+    const timer = stepper.work.takeTimer(name);
     const event = eventOfTimer(timer, this.name);
     let failure: StepFailure | undefined;
     if (event !== undefined) failure = this.#ownStep(event);
@@ -454,7 +455,7 @@ export class MachineInstance {
 
   #beginBackoff({ timer, failed }: Extract<Effect, { type: 'setTimer' }>): void {
     const { delayed, outbox, host } = this.#driver;
-    const invoke = this.#stepper?.invokeOf(timer);
+    const invoke = this.#stepper?.work.invokeOf(timer);
     if (invoke !== undefined) delayed.add('retryingPromises', invoke);
     if (failed && host.reportRetry) outbox.whenStored(() => host.reportRetry?.(this.name, failed));
   }
@@ -465,7 +466,7 @@ export class MachineInstance {
     const event = spec.persist ? copyData(given) : given;
     outbox.whenStored(() => {
       if (running.has(invoke)) running.get(invoke)?.send(event);
-      else if (host.isClosing() && this.#stepper?.isPending(invoke)) {
+      else if (host.isClosing() && this.#stepper?.work.isPending(invoke)) {
         const reason = 'because no invoke starts during close()';
         host.reportDrop(`dropped '${event.type}' for the invoke '${invoke.id}', ${reason}`);
       }
@@ -477,12 +478,12 @@ export class MachineInstance {
     const { spec, host } = driver;
     const stepper = this.#stepper as MachineStepper;
     // As in XState, an invoke does not start if the same step has already left its state.
-    if (!stepper.isPending(invoke)) return;
+    if (!stepper.work.isPending(invoke)) return;
     if (invoke.attempt !== undefined) driver.delayed.add('retryingPromises', invoke);
     // The invoke may consume its input, but a restart needs all of it.
     const own = spec.persist ? copyData(invoke) : invoke;
     if (spec.persist) stepper.reviveSelf(own.input);
-    const bursts = new Bursts(() => stepper.isPending(invoke));
+    const bursts = new Bursts(() => stepper.work.isPending(invoke));
     const parent = stepper.parentOf(invoke);
     const send = (given: AnyEventObject): void => {
       const { accepts } = bursts;
@@ -503,8 +504,10 @@ export class MachineInstance {
         return;
       }
       const timeout =
-        mayStartAttemptsLate(host) && spec.retries && stepper.attemptTimerOf(invoke, 'timeout');
-      if (timeout && this.#stepper === stepper && stepper.isPending(invoke)) {
+        mayStartAttemptsLate(host) &&
+        spec.retries &&
+        stepper.work.attemptTimerOf(invoke, 'timeout');
+      if (timeout && this.#stepper === stepper && stepper.work.isPending(invoke)) {
         driver.setTimer(this, timeout, (stepper.timers.get(timeout) as Timer).delayMicros);
       }
       this.#runInvoke(stepper, invoke, (onCrashes) => {
@@ -553,7 +556,11 @@ export class MachineInstance {
   #handleCrash(stepper: MachineStepper, invoke: Invoke, cause: unknown): void {
     const { spec, host, settled, fatalWork } = this.#driver;
     const problem = `the invoke '${invoke.id}' has an uncaught exception`;
-    if (this.#stepper !== stepper || !stepper.isPending(invoke) || settled.get(this)?.has(invoke)) {
+    if (
+      this.#stepper !== stepper ||
+      !stepper.work.isPending(invoke) ||
+      settled.get(this)?.has(invoke)
+    ) {
       host.reportException(this.name, problem, cause);
       return;
     }
@@ -593,7 +600,7 @@ export class MachineInstance {
 
   #handleOutcome(stepper: MachineStepper, invoke: Invoke, outcome: Outcome): void {
     if (this.#stepper !== stepper) return;
-    const failure = stepper.isPending(invoke) ? this.#settle(invoke, outcome) : undefined;
+    const failure = stepper.work.isPending(invoke) ? this.#settle(invoke, outcome) : undefined;
     // A restart would only repeat the step, or fail to store its state in the same way.
     const isFinal = failure && (this.#keepsOutcomeOf(invoke) || failure.isUnstorable === true);
     this.#crashOn(failure && { ...failure, isFinal: isFinal === true });
@@ -602,10 +609,10 @@ export class MachineInstance {
   }
 
   #timeOut(stepper: MachineStepper, timer: Timer): void {
-    const invoke = stepper.invokeOf(timer) as Invoke;
+    const invoke = stepper.work.invokeOf(timer) as Invoke;
     // The promise has settled in time, and its outcome waits in the mailbox.
     if (this.#driver.settled.get(this)?.has(invoke)) return;
-    const outcome = { error: stepper.timeoutOf(timer) };
+    const outcome = { error: stepper.work.timeoutOf(timer) };
     this.#driver.stopInvoke(invoke);
     this.#noteOutcome(stepper, invoke, outcome);
     this.#handleOutcome(stepper, invoke, outcome);

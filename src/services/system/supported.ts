@@ -182,3 +182,10 @@ export function isPromise(logic: AnyActorLogic): boolean {
     return false;
   }
 }
+
+/** Returns a function that throws the error of `unsupported`. */
+export function refusing(feature: Parameters<typeof unsupported>[0], where: string): () => never {
+  return () => {
+    throw unsupported(feature, where);
+  };
+}

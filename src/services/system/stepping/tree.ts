@@ -48,8 +48,8 @@ import { assertEvent, plainEvent, RESTORED } from '../messaging/messages.js';
 import { nameOfPeer, type Peer, peer, peerData, withSender } from '../messaging/peers.js';
 import { mayBePeer, receiverOf } from '../messaging/receivers.js';
 import { encodeChildInput } from '../storage/member-input.js';
-import type { Invoke, Timer } from '../storage/records.js';
-import { NO_KEY, unimplemented, unsupported } from '../supported.js';
+import type { Invoke } from '../storage/records.js';
+import { NO_KEY, refusing, unimplemented } from '../supported.js';
 import { withCopiedAssignments } from './assignments.js';
 import { ChildRegistry, scopeOf } from './child-registry.js';
 import { ChildScope, type ScopeParts } from './child-scope.js';
@@ -63,6 +63,7 @@ import {
   type SpawnOptions,
   turnIntoRef,
 } from './new-children.js';
+import type { PendingWork } from './pending-work.js';
 
 const STOP = { type: 'xstate.stop' };
 /** Stands for the number of a child that has stopped. No timer or invoke has it between steps. */
@@ -83,19 +84,12 @@ export interface TreeHost extends Pick<ScopeParts, 'system' | 'logger'> {
   /** Receives an event that is sent to a child between the steps. */
   sendLate(event: AnyEventObject, to: ChildRef): void;
   readonly self: Peer;
+  readonly work: PendingWork;
   snapshot(): AnyMachineSnapshot;
   /** Lets the root handle an event. */
   transition(event: AnyEventObject): void;
   /** Performs an action that involves no child. `owner` is undefined for the root. */
   perform(action: Action, owner: number | undefined): void;
-  /** Sets a timer. Returns false if the event has no delay. */
-  delay(params: SendParams, fields: Pick<Timer, 'to' | 'owner' | 'child'>): boolean;
-  startJob(invoke: Invoke): void;
-  sendToJob(child: number, event: AnyEventObject): void;
-  /** Ends the child's job, the timers that it has set, and those that it would receive. */
-  cancelWorkOf(child: number): void;
-  /** The data of the pending timers and invokes. */
-  pendingWork(): unknown;
   /** Counts a start or a step of a child for which XState reports no microstep. */
   noteStep(child: Child, event: AnyEventObject, after: Snapshot): void;
 }
@@ -142,7 +136,8 @@ export class Tree {
     if (this.#fatal !== undefined) throw this.#fatal.error;
     let snapshot = this.#host.snapshot();
     if (snapshot.status !== 'active') this.#haltChildrenOf(ROOT);
-    const table = this.#registry.close(snapshot, this.#host.pendingWork);
+    const { work } = this.#host;
+    const table = this.#registry.close(snapshot, () => [...work.timers.values(), ...work.invokes]);
     if (table !== childTableOf(snapshot)) {
       snapshot = { ...snapshot };
       setChildTable(snapshot, table);
@@ -247,9 +242,7 @@ export class Tree {
     const scope = given ?? new ChildScope(ref.$child, ref, this.#parts);
     scope.ref = ref;
     const current = (): Child | undefined => this.children.find(ref) ?? scope.dropped;
-    const refuse = (): never => {
-      throw unsupported('subscribe(), on() or stop() of a child', this.#where);
-    };
+    const refuse = refusing('subscribe(), on() or stop() of a child', this.#where);
     Object.defineProperty(ref, 'idempotencyKey', NO_KEY);
     const forXState = privateMembersOf({
       parent: parent === ROOT ? self : this.children.get(parent).ref,
@@ -302,7 +295,7 @@ export class Tree {
     } else if (type === 'xstate.spawnChild' && isChildRef(params.actorRef)) {
       this.#start(params.actorRef.$child);
     } else if (type === 'xstate.raise' && owner !== undefined) {
-      this.#host.delay(params, { to: undefined, owner, child: owner });
+      this.#host.work.delay(params, { to: undefined, owner, child: owner });
     } else if (type !== 'xstate.emit' || owner === undefined) this.#host.perform(action, owner);
   }
 
@@ -315,11 +308,15 @@ export class Tree {
       if (nameOfPeer(to) !== undefined) this.#registry.noteSent([event, (to as Peer).$input]);
       this.#host.perform(action, owner);
     } else if (number === ROOT && owner === undefined) {
-      if (!this.#host.delay(params, { to: this.#host.name })) this.sendToSelf(event);
+      if (!this.#host.work.delay(params, { to: this.#host.name })) this.sendToSelf(event);
     } else if (params.delay !== undefined) {
       const child = number === ROOT ? undefined : number;
-      this.#host.delay(params, { to: undefined, ...(owner && { owner }), ...(child && { child }) });
-      if (number === GONE) this.#host.cancelWorkOf(GONE);
+      this.#host.work.delay(params, {
+        to: undefined,
+        ...(owner && { owner }),
+        ...(child && { child }),
+      });
+      if (number === GONE) this.#host.work.cancelWorkOf(GONE);
     } else if (event.type !== 'xstate.error') this.#send(number, event);
     else this.#send(number, endEvent(scope.id, { status: 'error', error: event['data'] }));
   }
@@ -369,7 +366,7 @@ export class Tree {
     const child = this.#registry.get(scope.number);
     const { kind, snapshot } = child;
     if (kind === 'job' && event !== STOP) {
-      this.#host.sendToJob(scope.number, event);
+      this.#host.work.sendToJob(scope.number, event);
       return;
     }
     let next: Snapshot;
@@ -439,7 +436,7 @@ export class Tree {
       return;
     }
     // A job reports its own snapshots, including the first one.
-    if (kind === 'job') this.#host.startJob(this.#invokeOf(child));
+    if (kind === 'job') this.#host.work.invoke(this.#invokeOf(child), {} as Actor);
     else {
       this.#host.noteStep(child, { type: 'xstate.init' }, snapshot);
       this.#startChildrenIn(snapshot);
@@ -553,7 +550,7 @@ export class Tree {
     const { ref, phase } = this.#registry.get(number);
     if (phase === 'stopped') return;
     this.#registry.change(number, STOPPED);
-    this.#host.cancelWorkOf(number);
+    this.#host.work.cancelWorkOf(number);
     scopeOf(ref).mailbox.length = 0;
     scopeOf(ref).deferred.length = 0;
     this.#haltChildrenOf(number);

@@ -340,10 +340,10 @@ export class LocalSteps {
     const fire = (name: string): Effect[] => {
       const pending = stepper.timers.get(name) as Timer;
       if (pending.attempt === 'timeout') {
-        const invoke = stepper.invokeOf(pending) as Invoke;
-        return step(settleInvoke(stepper, invoke, { error: stepper.timeoutOf(pending) }));
+        const invoke = stepper.work.invokeOf(pending) as Invoke;
+        return step(settleInvoke(stepper, invoke, { error: stepper.work.timeoutOf(pending) }));
       }
-      const timer = stepper.takeTimer(name);
+      const timer = stepper.work.takeTimer(name);
       const event = eventOfTimer(timer, names[actor] as string);
       return event === undefined ? stepper.sendDelayed(timer)[1] : step(event);
     };
