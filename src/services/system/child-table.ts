@@ -31,8 +31,11 @@ export interface ChildRef extends Peer {
   /** The child's key in the table. */
   readonly $child: number;
   readonly id: string;
-  /** The ids that deploys have replaced. A message may still have a reference with one of them. */
-  readonly $formerIds?: readonly string[];
+  /**
+   * Tells the child from earlier ones with its number and id, even in another incarnation of the
+   * actor. The exhaustive search has no keys, because they would make its states infinite.
+   */
+  $key?: string;
 }
 
 export interface Child {

@@ -229,6 +229,7 @@ export class SimulatedSystem {
       unixMs: () => EPOCH_MS + sim.now / 1000,
       isClosing: () => false,
       newInvokeKey: (name) => run.newInvokeKey(name),
+      newChildKey: () => run.newChildKey(),
       hasStub: (child) => hasStub(run.system, child),
       onDeployed: this.#deploy && (() => this.#deploy?.pending.delete(context.name)),
       log: (name, ...values) => sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),

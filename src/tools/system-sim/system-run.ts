@@ -75,6 +75,7 @@ export class SystemRun {
   #idCounts = new Map<string, number>();
   /** The same for the invokes of each actor and member. */
   #keyCounts = new Map<Address, number>();
+  #childCount = 0;
   readonly #actions: ActionInterceptor;
 
   constructor(sim: Simulation, system: SystemDefinition, tools: RunTools) {
@@ -108,6 +109,10 @@ export class SystemRun {
       return sim.now;
     };
     return simulatedGlobals({ elapsedMicros, numbers: () => random, bytes: nextId });
+  }
+
+  newChildKey(): string {
+    return String(++this.#childCount);
   }
 
   newInvokeKey(name: Address): string {

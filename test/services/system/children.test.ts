@@ -10,6 +10,7 @@ import {
   peer,
   sender,
 } from '../../../src/services/system/index.js';
+import { threadNames } from '../../../src/services/system/messaging/addresses.js';
 import { nameIn } from '../../../src/services/system/promise-options.js';
 import { decodeRecord, encodeSnapshot } from '../../../src/services/system/storage/records.js';
 import { liveRows } from '../../../src/services/system/storage/rows.js';
@@ -32,6 +33,7 @@ function start(machine: any, spec: object = {}, from?: TestHost, options: object
   return new TestHost({ machine, persist: true, ...spec }, from?.records, {
     invoke: (_, invoke, listener) => startInvoke(machine, invoke, listener, { report() {} }),
     newInvokeKey: () => crypto.randomUUID(),
+    newChildKey: () => crypto.randomUUID(),
     ...options,
   }).settle();
 }
@@ -318,4 +320,62 @@ test('children: inspect lists the children, and says who has each timer and invo
     timers: [{ path: ['a'], delayMs: 50 }],
     invokes: [{ path: ['a', 'job'], id: 'job' }],
   });
+});
+
+test('children: a copy of a reference stands for its child, and never for a later one', async (t) => {
+  const spawned = ({ spawn }: any) => ({ ref: spawn('counter', { id: 'c' }) });
+  const compare = x.assign({ isSame: ({ context, event }: any) => context.ref === event.ref });
+  const on = {
+    replace: { actions: [x.stopChild('c'), x.assign({ ref: null })] },
+    spawn: { actions: x.assign(spawned) },
+    poke: { actions: [compare, x.sendTo(({ event }: any) => event.ref, go)] },
+  };
+  const machine = machineOf({ counter }, { context: spawned, on });
+  const first = start(machine);
+  const ref = { ...first.snapshot.context.ref };
+  const poke = (host: TestHost): unknown[] => {
+    host.turn({ type: 'poke', ref }, { type: 'conclave.child', to: ref, event: go }).settle();
+    return [host.snapshot.context.isSame, childOf(host.snapshot, 'c').context.n];
+  };
+  t.same(poke(start(machine, {}, first)), [true, 2], 'after a restart');
+  t.same(poke(start(machine)), [false, 0], 'in another incarnation');
+  t.same(poke(first.turn({ type: 'replace' }, { type: 'spawn' })), [false, 0], 'with its number');
+});
+
+test('children: a tree continues on a server with another name', async (t) => {
+  const reply = ({ context, self }: any) => context.parent.send({ type: 'done', at: self.$peer });
+  const child = x.createMachine({
+    context: ({ input }: any) => input,
+    on: { go: { actions: reply } },
+  });
+  const invoke = { id: 'c', src: 'child', input: ({ self }: any) => ({ parent: self }) };
+  const keep = x.assign({ at: ({ event }: any) => event.at });
+  const on = { go: { actions: x.forwardTo('c') }, done: { actions: keep } };
+  const machine = machineOf({ child }, { invoke, on });
+  const names = threadNames({ actors: { me: {} } }, '@s1');
+  const host = start(machine, {}, start(machine), { names }).turn(go);
+  t.same([host.exceptions, host.snapshot.context.at], [[], 'me@s1']);
+});
+
+test('children: a message to a stored result for an unknown name throws', async (t) => {
+  const entry = x.assign({ to: ({ system }: any) => system.get('typo') });
+  const on = { go: { actions: x.sendTo(({ context }: any) => context.to, { type: 'lost' }) } };
+  const machine = machineOf({ idle }, { entry, on });
+  const { exceptions } = start(machine, {}, start(machine)).turn(go);
+  t.match(exceptions, [{ message: /sends 'lost' to undefined/ }]);
+});
+
+test('children: two promises with retries cannot share the id of an invoke', async (t) => {
+  const spawn = x.spawnChild('never', { id: 'job' });
+  const states = {
+    a: { on: { go: { actions: spawn } } },
+    b: { invoke: { id: 'job', src: 'never' } },
+  };
+  const host = start(machineOf({ never }, { initial: 'a', states }), { retries: { never: {} } });
+  t.match(host.turn(go, go).exceptions, [{ message: /second promise with the id 'job'/ }]);
+});
+
+test('children: an observable library that subscribes to a child gets the usual refusal', async (t) => {
+  const { children } = start(machineOf({ idle }, { invoke: { id: 'c', src: 'idle' } })).snapshot;
+  t.throws(() => children['c']['@@observable'](), /subscribe\(\), on\(\) or stop\(\) of a child/);
 });

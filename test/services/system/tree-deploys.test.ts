@@ -31,7 +31,8 @@ function orderOf(payment: unknown, invoke: object = {}, src = 'payment'): any {
 }
 
 function start(machine: any, records: Uint8Array[] = [], spec: object = {}): TestHost {
-  const options = { newInvokeKey: () => crypto.randomUUID(), startMs: records.length * 20 };
+  const newKey = () => crypto.randomUUID();
+  const options = { newInvokeKey: newKey, newChildKey: newKey, startMs: records.length * 20 };
   return new TestHost({ machine, persist: true, ...spec }, records, options).settle();
 }
 

@@ -5,7 +5,6 @@
  */
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
-import { copyData } from '../../../../actors/copy-data.js';
 import type { Address } from '../../../../actors/ports.js';
 import { visitObjects } from '../../../runtime/structured/visit-objects.js';
 import { messageOf } from '../../../runtime/support/errors.js';
@@ -16,7 +15,6 @@ import {
   type ChildRef,
   childTableOf,
   defineHidden,
-  isChildRef,
   jobSnapshot,
   ROOT,
   START_CHILDREN,
@@ -172,11 +170,7 @@ export class TreeLoader {
 
   /** The references in the result are those of the table. Throws if the input was not stored. */
   #inputOf({ input: bytes, snapshot }: Child): unknown {
-    if (bytes === undefined) return snapshot.input;
-    const input = decodeInput(bytes);
-    const refs = new Map<object, object>();
-    visitObjects(input, (it) => isChildRef(it) && refs.set(it, this.#registry.find(it)?.ref ?? it));
-    return refs.size === 0 ? input : copyData(input, refs);
+    return bytes === undefined ? snapshot.input : this.#registry.withOwnRefs(decodeInput(bytes));
   }
 
   /** Keeps, stops and adds the children of a loaded machine. */
@@ -239,9 +233,7 @@ export class TreeLoader {
     const child = kept ?? this.#add(parent, invoke, {});
     const { $child: number } = child.ref;
     const settings = given ?? child;
-    if (child.ref.id !== id) {
-      Object.assign(child.ref, { id, $formerIds: [...(child.ref.$formerIds ?? []), child.ref.id] });
-    }
+    Object.assign(child.ref, { id });
     this.#isUpgraded ||=
       settings.systemId !== child.systemId || settings.isSynced !== child.isSynced;
     const path = [...parent.stored.path, id];

@@ -2,6 +2,7 @@
  * The changes of one step to the table of children: new entries, names, and the removal of stopped
  * children. The step works on a copy of the table, which becomes immutable at the step's end.
  */
+import { copyData } from '../../../../actors/copy-data.js';
 import { visitObjects } from '../../../runtime/structured/visit-objects.js';
 import { usage } from '../../../runtime/support/errors.js';
 import type { Snapshot } from '../../../runtime/xstate/internals.js';
@@ -62,10 +63,7 @@ export class ChildRegistry {
   find(ref: ChildRef): Child | undefined {
     const child = this.#byNumber.get(ref.$child);
     if (child === undefined || child.ref === ref) return child;
-    const isSame = scopeOf(ref)
-      ? scopeOf(ref) === scopeOf(child.ref)
-      : ref.$peer === child.ref.$peer &&
-        [child.ref.id, child.ref.$formerIds].flat().includes(ref.id);
+    const isSame = scopeOf(ref) ? scopeOf(ref) === scopeOf(child.ref) : isCopy(ref, child.ref);
     return isSame ? child : undefined;
   }
 
@@ -106,6 +104,13 @@ export class ChildRegistry {
       throw new Error(`Actor with system ID '${systemId}' already exists.`);
     }
     this.change(number, { systemId });
+  }
+
+  /** Replaces the copies of references by those of the table. The given value stays as it is. */
+  withOwnRefs<T>(value: T): T {
+    const refs = new Map<object, object>();
+    this.#visitChildren(value, ({ ref }, found) => ref !== found && refs.set(found, ref));
+    return refs.size === 0 ? value : copyData(value, refs);
   }
 
   /** Call this for each message that leaves the actor. */
@@ -154,10 +159,10 @@ export class ChildRegistry {
     return stopped;
   }
 
-  #visitChildren(data: unknown, visit: (child: Child) => void): void {
+  #visitChildren(data: unknown, visit: (child: Child, ref: object) => void): void {
     visitObjects(data, (object) => {
       const child = Object.hasOwn(object, '$child') && isChildRef(object) && this.find(object);
-      if (child) visit(child);
+      if (child) visit(child, object);
     });
   }
 
@@ -171,6 +176,10 @@ export class ChildRegistry {
     const rule = 'A spawned child counts until stopChild removes it, even after it has finished';
     return usage(`${problem}. ${rule}, and while a context refers to it. For more, use a family`);
   }
+}
+
+function isCopy(copy: ChildRef, { $key, $peer, id }: ChildRef): boolean {
+  return copy.$key === $key && ($key !== undefined || (copy.$peer === $peer && copy.id === id));
 }
 
 /** The user's data in a snapshot. The copy leaves out the fields that a job's snapshot refuses. */

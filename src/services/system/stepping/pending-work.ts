@@ -226,6 +226,12 @@ export class PendingWork {
     if (actorRef === undefined) throw unimplemented('actor logic', src, this.#where);
     if (kindOf(actorRef.logic) !== 'job')
       throw unsupported('children of an unknown version of XState', this.#where);
+    // The attempts of the root's own promise are known by its id.
+    const hasTwin = this.invokeOf({ invoke: id }) !== undefined;
+    if (hasTwin && policyOf(this.#options.spec, { id, src, input }) !== undefined) {
+      const problem = `${this.#where} starts a second promise with the id '${id}' and retries`;
+      throw usage(`${problem}; give each one its own id`);
+    }
     this.invoke({ id, src, input }, actorRef);
     const early = this.#earlySends ?? [];
     const isForChild = ({ to }: SendParams): boolean => to === id || to === actorRef;

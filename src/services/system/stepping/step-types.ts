@@ -77,6 +77,8 @@ export interface StepperHost {
   reportException?(name: Address, message: string, error: unknown): void;
   /** Returns the idempotency key of a new invoke. Without this, invokes have no keys. */
   newInvokeKey?(name: Address): string;
+  /** See `ChildRef.$key`. */
+  newChildKey?(): string;
   /**
    * Whether an invoke keeps its `lastError`. A search leaves it out, because an error that no
    * machine can read must not make two states differ.

@@ -290,7 +290,17 @@ export class MachineStepper {
       const earlier = replaced?.byNumber.get(child.ref.$child);
       this.#knownTree?.bind(child, earlier && scopeOf(earlier.ref));
     }
-    this.reviveSelf([timers, invokes, children.map((it) => dataOf(it.snapshot))]);
+    const data = [timers, invokes, children.map(({ ref, snapshot }) => [ref, dataOf(snapshot)])];
+    const stored = children[0]?.ref.$peer;
+    const present = nameOfPeer(this.#scope.self);
+    // The record is from a server with another name.
+    if (stored !== undefined && stored !== present) {
+      visitObjects([snapshot.context, data], (object) => {
+        if (nameOfPeer(object) === stored) Object.assign(object, { $peer: present });
+      });
+      this.reviveSelf(snapshot.context);
+    }
+    this.reviveSelf(data);
   }
 
   #run(begin: () => void): Step {
@@ -440,7 +450,7 @@ export class MachineStepper {
   }
 
   #execute(action: Action): void {
-    if (this.#tree !== undefined) this.#tree.execute(this.#tree.root, action, true);
+    if (this.#tree !== undefined) this.#tree.execute(this.#tree.root, action);
     else if (this.#firstActions !== undefined) this.#firstActions.push(action);
     else this.#perform(action, undefined);
   }

@@ -13,6 +13,7 @@
  */
 import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
+import { usage } from '../../../runtime/support/errors.js';
 import {
   type Action,
   type Actor,
@@ -79,6 +80,7 @@ export interface TreeHost extends Pick<ScopeParts, 'system' | 'logger'> {
   readonly host: {
     readonly names: SystemNames;
     readonly cluster?: ClusterVersionSource | undefined;
+    newChildKey?(): string;
     hasStub?(child: Pick<Invoke, 'id' | 'src'>): boolean;
   };
   /** Receives an event that is sent to a child between the steps. */
@@ -157,18 +159,27 @@ export class Tree {
   receive(input: AnyEventObject, destination: Destination | undefined): void {
     if (destination === undefined) {
       if (input.type === START_CHILDREN) this.#startAdded();
-      else this.#send(ROOT, input);
+      else this.#send(ROOT, this.#withOwnRefs(input));
       return;
     }
-    const { to, event, isOutcome } = destination;
-    if (input.type === FOR_CHILD) assertEvent(event);
+    const { to, isOutcome } = destination;
+    if (input.type === FOR_CHILD) assertEvent(destination.event);
+    const event = this.#withOwnRefs(destination.event);
     const number = typeof to === 'number' ? to : (this.#numberOf(to) ?? GONE);
-    if (isOutcome) this.#settle(this.#registry.get(number), destination);
+    if (isOutcome) this.#settle(this.#registry.get(number), event);
     else if (event.type !== RESTORED || number === GONE) this.#send(number, event);
     else {
       const snapshot = this.#registry.get(number).snapshot as AnyMachineSnapshot;
       withoutWildcards(snapshot, event, () => this.#send(number, event));
     }
+  }
+
+  /** A reference may come back in a message. Most events have no object, and need no search. */
+  #withOwnRefs(event: AnyEventObject): AnyEventObject {
+    for (const key in event) {
+      if (typeof event[key] === 'object') return this.#registry.withOwnRefs(event);
+    }
+    return event;
   }
 
   /** Handles an event that the root sends to itself, or that an action passes to its `send`. */
@@ -236,7 +247,8 @@ export class Tree {
 
   /** Gives a reference its methods. With `scope`, it replaces an earlier reference to its child. */
   bind({ ref, parent, logic, src, systemId }: Child, given?: ChildScope): ChildScope {
-    const { name, system, self } = this.#host;
+    const { name, system, self, host } = this.#host;
+    if (host.newChildKey !== undefined) ref.$key ??= host.newChildKey();
     if (isMachine(logic)) watchDelays(logic);
     defineHidden(ref, { sessionId: `${name}/${ref.$child}` });
     const scope = given ?? new ChildScope(ref.$child, ref, this.#parts);
@@ -264,14 +276,16 @@ export class Tree {
       subscribe: refuse,
       on: refuse,
       stop: refuse,
+      // RxJS subscribes through this method.
+      [Reflect.get(Symbol, 'observable') ?? '@@observable']: refuse,
     });
     return scope;
   }
 
-  /** Receives each action. `mayLackTarget` says that a `sendTo` may have had no target. */
-  execute(scope: ChildScope, action: Action, mayLackTarget: boolean): void {
+  /** Receives each action. With `lacksTarget`, XState has used `self` for a missing target. */
+  execute(scope: ChildScope, action: Action, lacksTarget = this.#unknownName !== undefined): void {
     const { type } = action;
-    if (type === 'xstate.sendTo' && mayLackTarget) this.#checkTarget(scope, action);
+    if (type === 'xstate.sendTo' && lacksTarget) this.#checkTarget(scope, action);
     if (scope.isNew) scope.deferred.push(() => this.execute(scope, action, false));
     else if (type === 'xstate.stopChild') this.#stopChild(scope, action);
     else if (DEFERRED_ACTIONS.has(type)) scope.deferred.push(() => this.#perform(scope, action));
@@ -280,9 +294,12 @@ export class Tree {
 
   /** XState would send the event to `self`, so a misspelled name would lose the message. */
   #checkTarget(scope: ChildScope, { params }: Action): void {
-    const { to, targetId } = params as SendParams & { readonly targetId?: string };
-    if (this.#unknownName === undefined || to !== scope.ref || targetId !== undefined) return;
-    receiverOf({ $peer: this.#unknownName }, this.#host.host.names, this.#host.name);
+    const { to, targetId, event } = params as SendParams & { readonly targetId?: string };
+    if (to !== scope.ref || targetId !== undefined) return;
+    const { name, host } = this.#host;
+    if (this.#unknownName !== undefined) receiverOf({ $peer: this.#unknownName }, host.names, name);
+    const problem = `${this.#where} sends '${event.type}' to undefined`;
+    throw usage(`${problem}; check the name that it has passed to system.get, or send to self`);
   }
 
   #perform(scope: ChildScope, action: Action): void {
@@ -462,7 +479,7 @@ export class Tree {
   }
 
   /** Ends a job. As in a flat machine, only the event has the result of an invoked one. */
-  #settle({ ref, src, logic, parent, snapshot }: Child, { event }: Destination): void {
+  #settle({ ref, src, logic, parent, snapshot }: Child, event: AnyEventObject): void {
     const owner = parent === ROOT ? this.#host.spec.machine : this.#registry.get(parent).logic;
     const { output, error } = event;
     const result = { status: 'error' in event ? 'error' : 'done', output, error };

@@ -125,6 +125,12 @@ interface ThreadParts {
   readonly crashes?: InvokeCrashes;
 }
 
+const RANDOM_KEYS = {
+  newInvokeKey: () => randomUUID(),
+  // These are 48 random bits. A key need only differ from earlier ones for the same number.
+  newChildKey: () => randomUUID().slice(-12),
+};
+
 /** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
 export function threadHost(
   spec: SystemActor,
@@ -168,7 +174,7 @@ export function threadHost(
     cluster: thread,
     links: linkHostOf(drivers, input, context),
     ...sharedMemoryOf(input),
-    newInvokeKey: () => randomUUID(),
+    ...RANDOM_KEYS,
     ...(concurrency && { slots: slotsOf(spec, concurrency, reporter) }),
     supervisor: new Supervisor(supervision, input.crashLog),
     newSupervisor: () => new Supervisor(supervision),
