@@ -1,5 +1,5 @@
 /** The ports of remote clients and relays in a real process. */
-import { createHash, randomBytes, randomUUID } from 'node:crypto';
+import { createHash, randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { elapsedMs } from '../../runtime/host/clock.js';
 import { descriptorShortage } from '../../runtime/platform/descriptors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
@@ -9,7 +9,8 @@ import { backoffMs } from './server-connector.js';
 
 export const NODE_PORTS: RemotePorts = {
   // Sessions also age while the machine is suspended, and only the process clock counts that time.
-  loop: { ...THREAD_LOOP, elapsedMs },
+  // A program may seed `Math.random`, and two callers must not get the same session number.
+  loop: { ...THREAD_LOOP, elapsedMs, random: () => randomInt(2 ** 32) },
   newSecret: () => randomUUID(),
   hashSecret: (secret) => createHash('sha256').update(secret).digest('base64url').slice(0, 22),
   randomSessionId: () => Number(randomBytes(8).readBigUInt64LE() >> 12n),

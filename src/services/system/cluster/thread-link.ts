@@ -2,6 +2,7 @@
  * The channel between an incarnation of a driver and the thread that runs its server: the messages,
  * and the driver's end. The driver has loaded the module, and waits here for its rows.
  */
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { processClock } from '../../../runtime/host/clock.js';
@@ -15,6 +16,8 @@ import { recordsIn } from './table/protocol.js';
 export const PROCESS_LOOP: EventLoop = {
   ...THREAD_LOOP,
   elapsedMs: () => processClock.now() / 1000,
+  // A program may seed or replace `Math.random`, and the id of a caller must never repeat.
+  random: () => randomInt(2 ** 32),
 };
 
 export const VERDICTS = { waiting: 0, run: 1, fatal: 2 } as const;

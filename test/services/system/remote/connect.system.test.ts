@@ -80,6 +80,18 @@ test('a remote caller gets the results and errors of a local one', async (t) => 
   await t.rejects(remote.actors.till.send({ type: 'add' }), { code: 'CLOSED' });
 });
 
+test('callers stay apart in a program that has replaced Math.random', async (t) => {
+  const { start, dataDir } = shopOf(t);
+  await start('shop');
+  t.capture(Math, 'random', () => 0.5);
+  const visit = async (key: string): Promise<unknown> => {
+    const order = (await callerOf(t, { dataDir })).families.order.get(key);
+    await order.send({ type: 'add', item: key });
+    return (await order.getSnapshot()).context.items;
+  };
+  t.same(await Promise.all(['a', 'b'].map(visit)), [['a'], ['b']]);
+});
+
 repeatTest('calls and subscriptions continue across restarts and a deploy', async (t) => {
   const { start, dataDir } = shopOf(t);
   const first = await start('shop');
