@@ -26,6 +26,7 @@ import type { CallerTable } from '../messaging/caller-table.js';
 import type { Delivery } from '../messaging/delivery.js';
 import { encodeControl } from '../messaging/frames.js';
 import {
+  assertEvent,
   encodeMessage,
   type Rejection,
   refusalOf,
@@ -207,6 +208,8 @@ export class Calls {
 
   #run(call: Call): Rejection | undefined {
     const { fatalWork } = this.#driver;
+    const forbidden = forbiddenEventOf(call);
+    if (forbidden !== undefined) return forbidden;
     const deliver = (): Rejection | undefined => this.#driver.deliver(call.delivery);
     return fatalWork === undefined ? deliver() : fatalWork.run(workOf(call), deliver);
   }
@@ -303,6 +306,16 @@ export class Calls {
 
   #refuse({ envelope }: Call, error: Error, reason?: RejectionReason): void {
     this.reply(refusalOf(envelope, describeFailure(error), reason));
+  }
+}
+
+/** A remote caller is another program, so the driver repeats the check that its references make. */
+function forbiddenEventOf({ envelope, delivery }: Call): Rejection | undefined {
+  try {
+    if (envelope.correlation < 0) assertEvent(delivery.event);
+    return undefined;
+  } catch (error) {
+    return { reason: 'ignored', error: error as Error };
   }
 }
 

@@ -67,6 +67,8 @@ export const CALL_KINDS = {
   create: 'create',
 } as const;
 
+const KINDS_OF_CALLS: ReadonlySet<unknown> = new Set(Object.values(CALL_KINDS));
+
 /** The `MessageOptions` are the high bits of the kind. */
 const STRICT = 0x40;
 const NO_CREATION = 0x80;
@@ -251,8 +253,9 @@ export function labelOf(payload: Uint8Array): string | undefined {
   return kindOf(payload) && decoder.decode(payload.subarray(HEADER_BYTES, labelEnd(payload)));
 }
 
-export function isMessage(payload: Uint8Array): boolean {
-  return kindOf(payload) !== undefined;
+/** Whether the payload is a message with one of the `CALL_KINDS`. */
+export function isCall(payload: Uint8Array): boolean {
+  return KINDS_OF_CALLS.has(kindOf(payload));
 }
 
 /** Returns the position of a call's header, or undefined if the message has none. */

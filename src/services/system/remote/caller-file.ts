@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeFileAtomicSoon } from '../../../runtime/storage/files/atomic-file.js';
 import { PRIVATE_FILE } from '../../../runtime/storage/files/file-modes.js';
-import { messageWithRemedy } from '../../../runtime/support/errors.js';
+import { codeOf, messageWithRemedy, storageError } from '../../../runtime/support/errors.js';
 import { setTimeout } from '../../../runtime/support/timers.js';
 import type { CallerStore } from '../cluster/calls/caller-registry.js';
 
@@ -18,6 +18,7 @@ export class CallerFile implements CallerStore {
   #isClosed = false;
   #hasFailed = false;
 
+  /** Throws `STORAGE`. */
   constructor(dataDir: string, warn: (message: string) => void) {
     this.#path = join(dataDir, FILE);
     this.#warn = warn;
@@ -53,12 +54,17 @@ export class CallerFile implements CallerStore {
   }
 }
 
-/** Without the file, all earlier callers have expired. That is safe: they repeat no call. */
+/**
+ * If the file is missing or corrupt, all earlier callers have expired, and repeat no call. After a
+ * failed read, the next start could find their ids again, when the drivers have lost their numbers.
+ */
 function idsIn(path: string): number[] {
   try {
     const ids: number[] = JSON.parse(readFileSync(path, 'utf8'));
     return ids.filter((id) => Number.isSafeInteger(id) && id < 0);
-  } catch {
-    return [];
+  } catch (error) {
+    const code = codeOf(error);
+    if (code === undefined || code === 'ENOENT') return [];
+    throw storageError(`${path} cannot be read`, error);
   }
 }

@@ -51,6 +51,7 @@ export class CallerPort {
   /** It runs only while a caller is connected. */
   #heartbeat: Timer | undefined;
   #attachPort: AttachPort | undefined;
+  #hasVersion8 = false;
   #isClosed = false;
 
   constructor(owner: PortOwner) {
@@ -71,16 +72,10 @@ export class CallerPort {
   accept(connection: Connection, authenticate?: Authenticate): ConnectionHandler {
     const { loop, hashSecret } = NODE_PORTS;
     const number = ++this.#lastNumber;
-    let takesFrames = false;
     const client = new ClientConnection(connection, {
       hashSecret,
-      greet: (address, { token }) => {
-        const greeting = this.#greet(address, authenticate ? authenticate(token) : '');
-        const { clusterVersion = 0 } = greeting.type === 'welcome' ? greeting.status : {};
-        takesFrames = hasClusterVersion8({ clusterVersion: () => clusterVersion });
-        return greeting;
-      },
-      frame: (frame) => takesFrames && this.#owner.receive(number, frame),
+      greet: (address, { token }) => this.#greet(address, authenticate ? authenticate(token) : ''),
+      frame: (frame) => this.#takesFrames() && this.#owner.receive(number, frame),
       relay: (call, _address, done) => (authenticate ? this.#administer(call, done) : done()),
       activated: () => {},
       closed: () => {
@@ -122,6 +117,15 @@ export class CallerPort {
     const store = { content: 'system', shards: 1, isSharded: false, sessionTtlMicros: 0 };
     const welcome = { ...store, address, proof, cluster: status.cluster };
     return { type: 'welcome', welcome, status: whole(status) };
+  }
+
+  /** A caller may have connected before this server learned of the cluster's upgrade. */
+  #takesFrames(): boolean {
+    if (this.#hasVersion8) return true;
+    const status = this.#owner.status();
+    if (typeof status === 'string') return false;
+    this.#hasVersion8 = hasClusterVersion8({ clusterVersion: () => status.clusterVersion });
+    return this.#hasVersion8;
   }
 
   #whyFull(): string | undefined {

@@ -1,11 +1,13 @@
 /**
  * Decides which messages a remote caller may send. Its certificate lets it use the actors, but not
- * operate the system, and not act as another caller or as an actor.
+ * operate the system, and not act as another caller or as an actor. The drivers refuse its
+ * internal events (`calls/calls.ts`), because only they decode an event.
  */
 
+import { APPLICATION, isReplyAddress } from '../../messaging/addresses.js';
 import { readCallHeader, slotOfCorrelation } from '../../messaging/call-header.js';
 import { slotOfCaller } from '../../messaging/caller-table.js';
-import { isMessage } from '../../messaging/messages.js';
+import { isCall, routeOf } from '../../messaging/messages.js';
 import type { Question } from '../../threads/feed.js';
 import type { Carried, ToActive } from './messages.js';
 
@@ -29,7 +31,9 @@ export function isAllowed(caller: number, message: ToActive): boolean {
 }
 
 function isOwnCall(caller: number, { correlation, payload }: Carried<'call'>): boolean {
-  if (slotOfCorrelation(correlation) !== slotOfCaller(caller) || !isMessage(payload)) return false;
+  if (slotOfCorrelation(correlation) !== slotOfCaller(caller) || !isCall(payload)) return false;
+  const route = routeOf(payload);
+  if (route !== undefined && (route.from !== APPLICATION || isReplyAddress(route.to))) return false;
   const header = readCallHeader(payload);
   return header === undefined || (header.caller === caller && header.floor <= header.number);
 }
