@@ -170,6 +170,11 @@ export const EXCEPTIONS = [
     ],
   },
   {
+    reason: "Only a real replica shares its rows. A simulation's arena has one thread.",
+    names: ['Atomics'],
+    files: ['src/services/system/storage/arena.ts'],
+  },
+  {
     reason: "The endpoint of a cluster's application sends at once, and schedules no flush.",
     names: ['queueMicrotask'],
     files: ['src/runtime/host/endpoint.ts'],

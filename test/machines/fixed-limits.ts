@@ -17,7 +17,7 @@ const DEFAULTS = `
   src/runtime/storage/log/log-format.ts BATCH_BYTES_MAX BODY_BYTES_MAX
   src/runtime/storage/log/segmented-log.ts firstBytes maxBytes
   src/runtime/storage/log/snapshot-files.ts BLOCK_BYTES
-  src/services/system/families/partition.ts MEMBERS_MAX firstBytes maxBytes
+  src/services/system/families/partition.ts MEMBERS_MAX firstBytes maxBytes persistent volatile
   src/store/remote/client-protocol.ts CALL_BYTES_MAX
 `;
 
@@ -63,6 +63,7 @@ const INPUT_LIMITS = `
   src/services/system/promise-options.ts CONCURRENCY_MAX
   src/services/system/stepping/child-registry.ts CHILDREN_MAX DEPTH_MAX
   src/services/system/storage/records.ts errorBytesMax
+  src/services/system/storage/rows.ts LABEL_LENGTH_MAX
   src/runtime/structured/structured.ts LIST_LENGTH_MAX SET_SIZE_MAX
   src/store/remote/client-protocol.ts REQUEST_BYTES_MAX
 `;
@@ -96,6 +97,7 @@ const LOOP_BOUNDS = `
   src/services/system/fatal-work.ts DEATHS_MAX
   src/services/system/links/senders.ts PROBE_TICKS_MAX
   src/services/system/stepping/stepper.ts MICROSTEPS_MAX
+  src/services/system/storage/arena.ts sleeps spins
   src/store/remote/client-connection.ts SILENT_TICKS_MAX
   src/store/remote/server-connection.ts SILENT_TICKS_MAX
 `;
@@ -117,6 +119,7 @@ const ALLOCATION = `
   src/services/system/messaging/flat-events.ts FIELDS_MAX FLAT_BYTES_MAX TEXT_LENGTH_MAX
   src/services/system/stepping/pending-timers.ts SCANNED_MAX
   src/services/system/stepping/state-plans.ts PLANS_MAX
+  src/services/system/storage/arena.ts FIRST_BYTES factor fromBytes most
 `;
 
 /** They limit warnings, statistics, traces and the checkers themselves. */
@@ -124,13 +127,11 @@ const DIAGNOSTICS = `
   machines/mapreduce/job-spec.ts SKIPPED_EXAMPLES_MAX
   machines/mapreduce/job-state.ts NOTES_MAX
   machines/raft/invariants.ts ROUNDS_MAX RUNS_MAX SIZES_MAX
-  src/runtime/chart-model/extract.ts DATA_DEPTH_MAX EXPRESSION_LENGTH_MAX
   src/runtime/chart-model/labels.ts PARAMS_LENGTH_MAX
   src/runtime/support/list-of.ts LISTED_MAX
   src/runtime/support/long-task.ts STEPS_PER_REPORT
   src/runtime/support/misspelt.ts LENGTH_MIN WARNINGS_MAX
   src/runtime/trace/record.ts limit
-  src/runtime/trace/samples.ts SAMPLE_CHARS_MAX
   src/services/durable/record/history.ts maxBytes maxSteps
   src/services/durable/record/header.ts ERROR_CHARS_MAX
   src/services/durable/record/values.ts WARNINGS_MAX

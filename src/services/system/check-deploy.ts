@@ -1,6 +1,7 @@
 /** Predicts what `startSystem` would do with the states of a backup. It writes nothing. */
 import { join, resolve } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
+import { hashModule } from '../../runtime/loader/module-hash.js';
 import { ACTORS } from '../../runtime/storage/directory/actor-path.js';
 import { type ConclaveError, usage, withEnumerableMessage } from '../../runtime/support/errors.js';
 import { checkOptions } from '../../runtime/support/misspelt.js';
@@ -11,6 +12,8 @@ import { filledFieldsWarning } from './deploys/added-fields.js';
 import { type Misfit, UNCLAIMED } from './deploys/migration.js';
 import { PendingMessages } from './deploys/pending-messages.js';
 import { incompatibleError, StateLoader } from './deploys/state-loader.js';
+import { versionOf } from './deploys/version.js';
+import { CODE_KEY, isConverting, storedCodeIn } from './families/stored-members.js';
 import { localDriversOf } from './links/link-host.js';
 import { memberOf, threadNames } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
@@ -21,6 +24,10 @@ import { liveRowsIn } from './storage/stored-records.js';
 import { unusedLogs } from './storage/unused-state.js';
 
 const EXAMPLES_MAX = 10;
+const UNCONVERTED: Misfit = {
+  problem: 'the backup was taken while another version was converting the members',
+  remedy: 'Take a backup after count() of the family has resolved',
+};
 
 /**
  * The argument of `checkDeploy`.
@@ -49,6 +56,7 @@ export async function check(options: CheckDeployOptions): Promise<SystemDeployRe
   checkOptions('checkDeploy', options, { module: 0, backup: 0 });
   const url = moduleUrlOf(options.module, 'checkDeploy needs the new module');
   const definition = await loadDefinition(url);
+  const version = versionOf(definition, await hashModule(url));
   requirePersist(definition);
   const { actors, families = {} } = definition;
   const { backup } = options;
@@ -64,13 +72,15 @@ export async function check(options: CheckDeployOptions): Promise<SystemDeployRe
   const pending = new PendingMessages(localDriversOf(definition, threadNames(definition, '')));
   for (const [folder, owner] of unusedLogs(backup, [])) {
     const rows = liveRowsIn(join(backup, ACTORS, folder), owner);
+    const isBlocked = isConverting(storedCodeIn(rows.get(CODE_KEY)), version);
     pending.add(rows);
     for (const [name, record] of rows) {
       if (isLinkKey(name)) continue;
       const isSameKind = (name !== owner) === Object.hasOwn(families, owner);
       const loader = isSameKind ? loaders.get(owner) : undefined;
       const headerBytes = name === owner ? 0 : memberHeaderBytes(name);
-      const loaded = loader?.load(name, record, headerBytes) ?? UNCLAIMED;
+      const loaded =
+        loader && isBlocked ? UNCONVERTED : (loader?.load(name, record, headerBytes) ?? UNCLAIMED);
       report.total++;
       if (!('problem' in loaded)) report.upgraded += Number(loaded.isUpgraded === true);
       else if (++report.broken <= EXAMPLES_MAX) report.examples.push(errorOf(owner, name, loaded));

@@ -61,7 +61,10 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
  * const orders: SystemFamily = { machine: createMachine({}), persist: true };
  */
 export interface SystemFamily<M extends AnyStateMachine = AnyStateMachine> extends SystemActor<M> {
-  /** With this many members, the family creates no more. Default 250,000. */
+  /**
+   * With this many members, the family creates no more. Default: 10,000,000 with `persist`, and
+   * otherwise 250,000.
+   */
   readonly membersMax?: number;
   /**
    * Removes a member this long after it has reached a final state. A later call, or a message to

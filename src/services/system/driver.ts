@@ -236,11 +236,17 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     if (table && this.outbox.unwritten?.length) this.log.forceWrite();
     this.outbox.written(this.log.write(table ?? this.ports.storage));
     table?.flush();
+    this.host.memory?.setPackedBytes(this.log.packedBytes);
   }
 
   protected synced(upTo: number): void {
     this.outbox.synced(upTo);
     this.log.synced(this.ports.storage, upTo);
+  }
+
+  /** Returns the refusal of a call to this actor or member, if the memory is nearly used up. */
+  protected memoryError(_receiver: Address): ConclaveError | undefined {
+    return this.host.memory?.dataError();
   }
 
   /** Describes an instance for `inspect`. */
@@ -490,6 +496,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       names: host.names,
       outbox,
       spec,
+      log: this.log,
       fatalWork: this.fatalWork,
       isRestart: this.context.incarnation > 1,
       receipts: host.table?.receipts,
@@ -499,7 +506,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       unixMs: () => host.unixMs(),
       send: (message) => this.ports.router.send(message),
       deliver: (delivery) => this.#pass(delivery),
-      backlogError: () => this.links?.backlogError(),
+      capacityError: (to) => this.links?.backlogError() ?? this.memoryError(to),
     };
   }
 

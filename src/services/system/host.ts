@@ -15,6 +15,8 @@ import type { CallerTable } from './messaging/caller-table.js';
 import type { Delivery } from './messaging/delivery.js';
 import type { FailedAttempt, Step, StepperHost } from './stepping/stepper.js';
 import type { ActorState, Invoke, Outcome } from './storage/records.js';
+import type { ReplicaPort } from './storage/unapplied-rows.js';
+import type { MemoryGuard } from './threads/memory-guard.js';
 
 /** The state after a step. For a persistent actor, that is a record which is on disk. */
 export type PublishedState = AnyMachineSnapshot | Uint8Array;
@@ -99,6 +101,8 @@ export interface ActorQueries {
 /** Takes the place of a persistent driver's log in a cluster; see `cluster/table/table.ts`. */
 export interface TablePort extends StoragePort {
   readonly receipts: ReplyReceipts;
+  /** See `RowSource.replica`. */
+  readonly replica: ReplicaPort | undefined;
   /** Ends a write. */
   flush(): void;
   /** The listener gets the token of each committed write, between turns. */
@@ -116,6 +120,8 @@ export interface MachineHost extends StepperHost {
   readonly links?: LinkHost;
   readonly table?: TablePort;
   readonly callers?: CallerTable;
+  /** A simulation has none. */
+  readonly memory?: MemoryGuard;
   /** See `fatal-work.ts`. A user's simulation has none. */
   readonly workMarks?: Float64Array;
   /** The application has set a supervision policy, toward which every exception counts. */
@@ -207,8 +213,12 @@ export interface MemberQueries {
 
 /** The host of one partition of a family. */
 export interface PartitionHost extends MachineHost {
-  /** Called at the start, with the number and the addresses of the stored members. */
-  open(count: number, queries: MemberQueries, stored: Iterable<Address>): void;
+  /** Called at the start, with the number of stored members, and those among them that restart. */
+  open(count: number, queries: MemberQueries, restarting: Iterable<Address>): void;
+  /** Only in tests: whether to evict a member now, although the partition has space for it. */
+  evictsEarly?(): boolean;
+  /** No member is idle, because the host decides when each timer fires. */
+  readonly keepsMembersLoaded?: boolean;
   /** Replaces the partition's own timers, in the replay of a path. */
   readonly memberTimers?: MemberTimers<{ readonly name: Address }>;
   /** Counts a new member. Returns false instead if the family already has `membersMax`. */

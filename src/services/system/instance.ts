@@ -154,7 +154,7 @@ export class MachineInstance {
   /** Like `snapshot`, but an idle instance gives its stored state, or the one before its crash. */
   get lastSnapshot(): AnyMachineSnapshot | undefined {
     const stage = this.#stage;
-    return stage.name === 'stored' ? stage.state?.snapshot : (this.snapshot ?? this.#stoppedIn);
+    return stage.name === 'stored' ? stage.state.snapshot : (this.snapshot ?? this.#stoppedIn);
   }
 
   get #stepper(): MachineStepper | undefined {
@@ -163,15 +163,8 @@ export class MachineInstance {
 
   /** Starts from a stored state, or else afresh. `recover` must follow before any input. */
   start(stored?: ActorState, cause = BOOT, input = this.#input): StepFailure | undefined {
-    const { spec, host } = this.#driver;
-    if (!spec.persist) this.#input = input;
-    const stepper: MachineStepper = new MachineStepper({
-      name: this.name,
-      spec,
-      host,
-      sendLate: (event, to) => this.#sendLate(stepper, event, to),
-    });
-    this.#stage = { name: 'running', stepper };
+    if (!this.#driver.spec.persist) this.#input = input;
+    const stepper = this.#runNewStepper();
     this.finishedMs = stored?.finishedMs;
     const step = this.#attempt(undefined, () =>
       stored ? stepper.restore(stored) : stepper.initial(input),
@@ -189,6 +182,18 @@ export class MachineInstance {
     this.#publish();
     this.#perform(undefined, cause, step);
     return undefined;
+  }
+
+  /**
+   * Continues from the state of an idle member, which has no invoke. Unlike `start`, this is not a
+   * step, and nothing learns of it. Returns the timers, which the caller must set.
+   */
+  resume(stored: ActorState): ReadonlyMap<string, Timer> {
+    const stepper = this.#runNewStepper();
+    this.finishedMs = stored.finishedMs;
+    stepper.restore(stored);
+    stepper.commit();
+    return stepper.timers;
   }
 
   /**
@@ -279,6 +284,19 @@ export class MachineInstance {
     if (failure === undefined) return;
     stepper.rollBack(before);
     this.#crashOn(failure);
+  }
+
+  #runNewStepper(): MachineStepper {
+    const { spec, host } = this.#driver;
+    const stepper: MachineStepper = new MachineStepper({
+      name: this.name,
+      spec,
+      host,
+      laterSnapshot: () => (this.#stage.name === 'evicted' ? this.#stage.snapshot() : undefined),
+      sendLate: (event, to) => this.#sendLate(stepper, event, to),
+    });
+    this.#stage = { name: 'running', stepper };
+    return stepper;
   }
 
   /** Handles a message, or an event from a callback. */
@@ -667,13 +685,19 @@ export class MachineInstance {
     this.#driver.postEvent({
       event,
       sources,
-      handle: () => this.#stepper === stepper && handle(event),
+      handle: () => {
+        const stage = this.#stage;
+        if ((stage.name === 'evicted' ? stage.last : stage.stepper) === stepper) handle(event);
+      },
       fail: (source, error) => this.#handleOutcome(stepper, source, { error }),
     });
   }
 
   /** The event is for the root, unless `to` names a child. */
   #handleLate(event: AnyEventObject, to?: ChildRef): void {
+    const successor = this.#stage.name === 'evicted' ? this.#stage.load() : undefined;
+    // A copy of the reference finds its child in another instance, as a stored one does.
+    if (successor instanceof MachineInstance) successor.#handleLate(event, to && { ...to });
     if (this.snapshot?.status !== 'active') return;
     this.#handle(to === undefined ? event : addressed({ to, event }));
   }

@@ -37,8 +37,10 @@ class MachineActor extends MachineDriver {
 
   start(records: Iterable<Uint8Array>, now: Micros): void {
     this.now = now;
-    this.open(new RowLog(this.context.name, 'actor', this.spec.persist ? records : []));
-    const [[, record] = []] = this.log.records();
+    const { name } = this.context;
+    const { replica } = this.host.table ?? {};
+    this.open(new RowLog(name, 'actor', this.spec.persist ? records : [], { replica }));
+    const record = this.log.eagerValue(name);
     const stored = record && decodeRecord(this.#load(record), this.spec.machine);
     const failure = this.#instance.start(stored);
     if (failure !== undefined) throw failure.error;

@@ -110,9 +110,8 @@ function excuseFatalWork(crashed: Placement, placements: OpenSystem['placements'
 /** All names exist before the first actor boots, so that its first messages are not lost. */
 export async function spawnAll(
   opened: OpenSystem,
-  module: string,
+  { url: module, version, pinned }: { url: string; version: string; pinned?: PinnedCode },
   options: SystemOptions,
-  pinned?: PinnedCode,
 ): Promise<void> {
   const { system, placements, counters } = opened;
   const { supervision, limits = {}, redirectsOutput = false, signal } = options;
@@ -128,6 +127,7 @@ export async function spawnAll(
       input: {
         ...shared,
         ...input,
+        version,
         pinned,
         skipsIncompatible: options.skipIncompatible === true,
         isReplicated: options.join !== undefined,

@@ -3,27 +3,35 @@
  * `running`, because its crash ends the router's actor.
  *
  *     stored ───start──▶ recovering ──recover──▶ running
- *     stopped ──start──▶ running
+ *     stopped ──start, or resume──▶ running ──evict──▶ evicted
  *     recovering, running ──crash──▶ backoff ──start──▶ recovering
  *                         └─crash too often, or on an outcome──▶ failed ──retry──▶ recovering
  *
  * A start skips `recovering` if no stored outcome, restart event or overdue timer is waiting. A
  * removal leads from any stage to `stopped`. A machine in a final state stays in `running`. Only a
- * removal ends the stage `incompatible`.
+ * removal ends the stage `incompatible`. An idle member has no instance, and gets a new one when it
+ * resumes.
  */
+import type { AnyMachineSnapshot } from 'xstate';
 import type { Misfit } from './deploys/migration.js';
 import type { Effect, MachineStepper } from './stepping/stepper.js';
 import type { ActorState } from './storage/records.js';
+
+/** Finds the member of an evicted instance. Both return undefined once that member is removed. */
+export interface Successor {
+  /** Loads the member if it is idle. Call this only in a turn. */
+  load(): object | undefined;
+  snapshot(): AnyMachineSnapshot | undefined;
+}
 
 /** The stages in which the machine takes no steps. */
 export type IdleStage =
   /** Before the first step, and after a removal. */
   | { readonly name: 'stopped' }
-  /**
-   * Its record has been read from the log. A message or a read starts it ahead of the others. After
-   * a failover, the record is decoded only then.
-   */
-  | { readonly name: 'stored'; readonly state: ActorState | undefined }
+  /** It was due at the partition's start. A message or a read starts it ahead of the others. */
+  | { readonly name: 'stored'; readonly state: ActorState }
+  /** Its member continues without it. Only closures that have kept its `self` still reach it. */
+  | ({ readonly name: 'evicted'; readonly last: MachineStepper } & Successor)
   /** It has crashed, and waits for its restart timer or for a message. */
   | { readonly name: 'backoff'; readonly error: Error }
   /** Its supervisor has given up. Calls reject with the error. */

@@ -3,6 +3,7 @@ import '../../runtime/host/refuse-bundling.js';
 import { existsSync, realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
+import { hashModule } from '../../runtime/loader/module-hash.js';
 import { splitAddress } from '../../runtime/router/server-address.js';
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { usage } from '../../runtime/support/errors.js';
@@ -12,6 +13,7 @@ import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
 import { Backups, captureBackup } from './application/backup.js';
 import { checkStoredState } from './application/lost-state.js';
 import { place, requirePersist } from './application/placement.js';
+import { versionOf } from './deploys/version.js';
 import { memberAddress } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
 import { type OpenSystem, openThreads, spawnAll, warnOfSkippedState } from './open-threads.js';
@@ -79,7 +81,8 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   }
   const [unused] =
     Object.entries(options).find(([name, value]) => {
-      return name in CLUSTER_OPTIONS && name !== 'peerPort' && value !== undefined;
+      const isShared = name === 'peerPort' || name === 'maxMemory';
+      return name in CLUSTER_OPTIONS && !isShared && value !== undefined;
     }) ?? [];
   if (unused !== undefined)
     throw usage(`the option '${unused}' needs join: add it, or leave '${unused}' out`);
@@ -88,7 +91,10 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
 }
 
 async function openSingleServer(url: string, options: SystemOptions): Promise<RunningSystem> {
+  // As in a cluster, the hash comes first, so that a later edit makes the next start check again.
+  const hash = options.dataDir === undefined ? undefined : await hashModule(url);
   const definition = await loadDefinition(url);
+  const version = hash === undefined ? '' : versionOf(definition, hash);
   if (options.dataDir !== undefined && !options.isDataTemporary) requirePersist(definition);
   const placements = place(definition, options);
   const dataDir = typeof options.dataDir === 'string' ? resolve(options.dataDir) : undefined;
@@ -117,7 +123,7 @@ async function openSingleServer(url: string, options: SystemOptions): Promise<Ru
     callers = new SingleServerCallers(opened, definition, dataDir);
     await options.beforeStart?.(opened.system);
     warnOfSkippedState(opened.system, skipped);
-    await spawnAll(opened, url, options);
+    await spawnAll(opened, { url, version }, options);
     const running = runningSystem(opened, backups);
     const operator = await callers.listen(running, options);
     options.onOperator?.(operator);

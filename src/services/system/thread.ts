@@ -1,5 +1,6 @@
 /** The module that each thread of a system runs. It hosts named actors and partitions. */
 
+import { randomInt } from 'node:crypto';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
@@ -21,14 +22,9 @@ import { type JoinedDriver, joinServer } from './cluster/thread-link.js';
 import type { SystemDefinition } from './define.js';
 import { filledFieldsWarning } from './deploys/added-fields.js';
 import { StateLoader } from './deploys/state-loader.js';
+import { familyCodeOf } from './deploys/version.js';
 import { partitionBinding } from './families/partition.js';
-import {
-  loadMembers,
-  readMembers,
-  type StoredMembers,
-  skippedWarning,
-  unloadableError,
-} from './families/stored-members.js';
+import { StoredMembers, skippedWarning, unloadableError } from './families/stored-members.js';
 import type { PartitionHost } from './host.js';
 import { type LocalDriver, localDriversOf } from './links/link-host.js';
 import { requireSystem } from './load.js';
@@ -66,7 +62,7 @@ interface LoadedSystem {
 /** Returns the records of the actor's log, or those of the cluster's table. */
 type StateSource = (
   ...given: Parameters<NonNullable<ActorBinding['beforeBoot']>>
-) => Promise<Pick<JoinedDriver, 'records' | 'isChecked'>>;
+) => Promise<Pick<JoinedDriver, 'records'> & Partial<JoinedDriver>>;
 
 interface BootSteps {
   hostOf(context: PortContext): PartitionHost;
@@ -95,7 +91,7 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
     cluster,
   });
   const stateOf: StateSource = async (records, takeChannel) => {
-    if (!input.isReplicated) return { records, isChecked: false };
+    if (!input.isReplicated) return { records };
     joined = await joinServer(await takeChannel());
     return joined;
   };
@@ -151,7 +147,7 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
 
 function partitionOnThread(
   loader: StateLoader,
-  { name, partition, skipsIncompatible }: ThreadInput,
+  { name, partition, skipsIncompatible, version, versionCell }: ThreadInput,
   { hostOf, stateOf, waitForOthers }: BootSteps,
 ): ActorBinding {
   const { spec } = loader;
@@ -168,9 +164,15 @@ function partitionOnThread(
     storesNothing: !spec.persist,
     logOwner: 'partition',
     beforeBoot: async (...given) => {
-      const { records, isChecked } = await stateOf(...given);
-      const members = (isChecked ? readMembers : loadMembers)(name, loader, records);
-      const unloadable = members.misfits.length;
+      const { records, changes, link } = await stateOf(...given);
+      const members = new StoredMembers(name, loader, records, {
+        code: familyCodeOf(version, spec),
+        cluster: { clusterVersion: () => versionIn(versionCell) },
+        replica: link?.replica,
+        seed: randomInt(2 ** 31),
+      });
+      const { misfits } = changes ? members.convertLater(changes) : members.convertAll();
+      const unloadable = misfits.count;
       const isFirstToFind = Atomics.add(counters, FAMILY_COUNTERS.unloadable, unloadable) === 0;
       const isFirstStart = Atomics.sub(counters, FAMILY_COUNTERS.loading, 1) > 0;
       if (unloadable > 0 && (isFirstToFind || !skipsIncompatible)) {
@@ -178,8 +180,8 @@ function partitionOnThread(
         await untilZero(counters, FAMILY_COUNTERS.loading);
         const total = Atomics.load(counters, FAMILY_COUNTERS.unloadable);
         const count = isFirstStart ? total : unloadable;
-        if (!skipsIncompatible) throw unloadableError(name, members, count);
-        warning = skippedWarning(name, members, count);
+        if (!skipsIncompatible) throw unloadableError(name, misfits, count);
+        warning = skippedWarning(name, misfits, count);
       }
       await waitForOthers();
       stored.push(members);

@@ -10,7 +10,10 @@ import {
   type LoadedState,
   StateLoader,
 } from '../../services/system/deploys/state-loader.js';
-import { loadMembers, type StoredMembers } from '../../services/system/families/stored-members.js';
+import type {
+  MemberVisitor,
+  StoredMembers,
+} from '../../services/system/families/stored-members.js';
 import { logicsOf } from '../../services/system/logics.js';
 import { readRecord } from '../../services/system/storage/records.js';
 import { childRecordsOf } from '../../services/system/storage/tree-records.js';
@@ -70,19 +73,22 @@ export class DeployLoader {
     return record;
   }
 
-  members(family: string, spec: SystemActor, records: Iterable<Uint8Array>): StoredMembers {
-    const members = this.#load(family, spec, (loader) => loadMembers(family, loader, records));
+  /** Converts all members. One that does not fit ends the run. */
+  convert(family: string, spec: SystemActor, members: StoredMembers, visit: MemberVisitor): void {
+    const all: Parameters<MemberVisitor>[] = [];
+    this.#load(family, spec, (loader) => members.convertAll((...it) => all.push(it), loader));
     this.#noteStates(
       family,
-      Array.from(members.log.records(), ([, record]) => record),
+      all.map(([, [, record]]) => record),
     );
-    for (const [name, loaded] of members.states) {
-      if ('problem' in loaded) {
-        const { message } = incompatibleError(`cannot load '${name}'`, loaded);
+    for (const [member, stored] of all) {
+      const [name] = stored;
+      if ('misfit' in member) {
+        const { message } = incompatibleError(`cannot load '${name}'`, member.misfit);
         this.#run.violate('deploy', message, [name]);
-      } else this.#narrate(name, loaded);
+      } else this.#narrate(name, member);
+      visit(member, stored);
     }
-    return members;
   }
 
   #load<T>(name: string, spec: SystemActor, load: (loader: StateLoader) => T): T {

@@ -3,6 +3,7 @@
  * cuts therefore apply to the whole family, as `kill` and `network` do on threads.
  */
 import type { Address, Envelope } from '../../../actors/ports.js';
+import type { Prng } from '../../runtime/random/prng.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import type { SystemActor, SystemDefinition, SystemFamily } from '../../services/system/define.js';
 import {
@@ -49,6 +50,11 @@ export const laneOf: LaneOf = (_from, _to, _kind, payload) => {
   const route = routeOf(payload);
   return route === undefined ? 0 : hashOf(`${route.from}\n${route.to}`) % LANES;
 };
+
+/** See `PartitionHost.evictsEarly`. Half of the members that could be evicted in a turn are. */
+export function earlyEviction(random: Prng): () => boolean {
+  return () => random.bernoulli(1, 2);
+}
 
 /** Whether the restart event or an overdue timer may change or remove the stored state. */
 export function hasRestartSteps(spec: SystemFamily, timerCount: number): boolean {

@@ -9,20 +9,31 @@ import { usage } from '../../runtime/support/errors.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
 import { StateLoader } from '../../services/system/deploys/state-loader.js';
 import { EXPIRY, partitionBinding } from '../../services/system/families/partition.js';
-import { loadMembers, type StoredMembers } from '../../services/system/families/stored-members.js';
+import {
+  type MemberVisitor,
+  StoredMembers,
+} from '../../services/system/families/stored-members.js';
 import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import type { SystemNames } from '../../services/system/messaging/addresses.js';
 import type { Effect, Step } from '../../services/system/stepping/stepper.js';
 import { decodeRecord, readRecord } from '../../services/system/storage/records.js';
-import { type Row, WriteReader } from '../../services/system/storage/rows.js';
+import { decodeRow, type Row, WriteReader } from '../../services/system/storage/rows.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
 import { Application } from './application.js';
 import { Checks } from './checks.js';
 import { EPOCH_MS } from './clock.js';
 import { DeployLoader } from './deploy-loader.js';
-import { actorOf, hasRestartSteps, isFamily, laneOf, simulatedNames, specsOf } from './families.js';
+import {
+  actorOf,
+  earlyEviction,
+  hasRestartSteps,
+  isFamily,
+  laneOf,
+  simulatedNames,
+  specsOf,
+} from './families.js';
 import { type FaultHooks, lateAttempts } from './fault-hooks.js';
 import { Linearizability } from './linearizability.js';
 import { ReliableQueues } from './reliable-queues.js';
@@ -51,6 +62,8 @@ export class SimulatedSystem {
   readonly #watchStep: StepWatcher | undefined;
   /** The actors and members that have yet to store the steps of their restart. */
   readonly #recovering = new Set<Address>();
+  /** The members of the starting family that have such steps, unless they stay idle. */
+  readonly #mayRecover = new Set<Address>();
   readonly #deploy: DeployLoader | undefined;
   #hasStarted = false;
   /** A deploy has started another module. */
@@ -168,7 +181,8 @@ export class SimulatedSystem {
     };
     const writes = new WriteReader(name);
     disk.watch((bytes) => {
-      if (!this.#isReplaced) for (const row of writes.add(bytes)) onStored(row);
+      if (this.#isReplaced) return;
+      for (const record of writes.add(bytes)) onStored(decodeRow(name, record));
     });
   }
 
@@ -182,18 +196,18 @@ export class SimulatedSystem {
 
   #loadMembers(name: Address, spec: SystemActor, records: Iterable<Uint8Array>): StoredMembers {
     const unixMs = (): number => EPOCH_MS + this.#sim.now / 1000;
-    const members = this.#deploy?.pending.has(name)
-      ? this.#deploy.members(name, spec, records)
-      : loadMembers(
-          name,
-          new StateLoader(spec, { isDeploy: false, isSameCode: true, unixMs }),
-          records,
-        );
-    for (const [member, loaded] of members.states) {
-      const timerCount = 'state' in loaded ? loaded.state.timers.length : 0;
-      if (hasRestartSteps(spec, timerCount)) this.#recovering.add(member);
-      if (!this.#hasStarted && 'state' in loaded) this.checks.show(member, loaded.state.snapshot);
-    }
+    const loader = new StateLoader(spec, { isDeploy: false, isSameCode: true, unixMs });
+    const members = new StoredMembers(name, loader, records);
+    const visit: MemberVisitor = (member) => {
+      const [address] = member.row;
+      const timerCount = 'state' in member ? member.state.timers.length : 0;
+      if (hasRestartSteps(spec, timerCount)) this.#mayRecover.add(address);
+      if (!this.#hasStarted && 'state' in member) this.checks.show(address, member.state.snapshot);
+    };
+    this.#mayRecover.clear();
+    for (const it of this.#recovering) if (actorOf(it) === name) this.#recovering.delete(it);
+    if (this.#deploy?.pending.has(name)) this.#deploy.convert(name, spec, members, visit);
+    else members.convertAll(visit);
     return members;
   }
 
@@ -261,8 +275,12 @@ export class SimulatedSystem {
       publishFailure: () => {},
       reportDrop: (message, cause) => this.#reportDrop(context.name, message, cause),
       reportIgnored: ({ to, event }) => run.coverage.noteIgnored(to, event.type),
-      open: (count) => {
+      // A person who plays the system can skip to a family's next timer.
+      keepsMembersLoaded: this.#faults === undefined,
+      evictsEarly: earlyEviction(context.stream('evictions')),
+      open: (count, _, restarting) => {
         memberCount = count;
+        for (const it of restarting) if (this.#mayRecover.has(it)) this.#recovering.add(it);
         // A restart changes the result of `isDown`, and may have removed the members.
         this.#check();
       },

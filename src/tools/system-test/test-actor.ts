@@ -16,7 +16,7 @@ import type { ThreadReader } from '../../services/system/application/thread-read
 import type { SystemActor } from '../../services/system/define.js';
 import { StateLoader } from '../../services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../services/system/families/partition.js';
-import { loadMembers, type StoredMembers } from '../../services/system/families/stored-members.js';
+import { StoredMembers } from '../../services/system/families/stored-members.js';
 import type { PartitionHost } from '../../services/system/host.js';
 import type { LinkHost } from '../../services/system/links/link-host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
@@ -24,6 +24,7 @@ import type { SystemNames } from '../../services/system/messaging/addresses.js';
 import { sharedCounters } from '../../services/system/threads/feed.js';
 import { type HostInput, threadHost } from '../../services/system/threads/thread-host.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
+import { earlyEviction } from '../system-sim/families.js';
 import { hasStub } from '../system-sim/stub-call.js';
 import { connect } from './channel.js';
 import type { Monitor } from './monitor.js';
@@ -68,11 +69,13 @@ export class TestActor {
     const { name, incarnation, spec, input, log, scheduler, monitor, send } = this.#parts;
     const hostOf = (context: PortContext): PartitionHost => this.#hostOf(context);
     const load = (records: Iterable<Uint8Array>): StoredMembers => {
-      // The code never changes here, so no timer needs the time.
-      const loader = new StateLoader(spec, { isDeploy: false, isSameCode: true, unixMs: () => 0 });
-      const members = loadMembers(input.name, loader, records);
-      for (const member of members.states.keys()) monitor.recovering.add(member);
-      return members;
+      const { unixMs } = scheduler;
+      const loader = new StateLoader(spec, { isDeploy: false, isSameCode: true, unixMs });
+      // An idle member takes no step at a restart, and a crash may have lost its last one.
+      return new StoredMembers(input.name, loader, records).convertAll((member) => {
+        monitor.recovering.delete(member.row[0]);
+        if ('state' in member) monitor.checks.show(member.row[0], member.state.snapshot);
+      });
     };
     const binding = input.partition
       ? partitionBinding(spec, hostOf, load)
@@ -180,6 +183,11 @@ export class TestActor {
       monotonicMs: () => scheduler.now() / 1000,
       unixMs: scheduler.unixMs,
       hasStub: (child) => hasStub(monitor.system, child),
+      evictsEarly: earlyEviction(stream(context.incarnation, `evictions ${context.name}`)),
+      open: (count, queries, restarting) => {
+        for (const member of restarting) monitor.recovering.add(member);
+        host.open(count, queries, restarting);
+      },
       run: (name, step, event) => {
         stepErrors = [];
         try {

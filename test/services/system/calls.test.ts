@@ -5,7 +5,8 @@ import { assign, createMachine, sendTo } from 'xstate';
 import { Calls } from '../../../src/services/system/calls/calls.js';
 import { IdempotencyKeys } from '../../../src/services/system/calls/idempotency-keys.js';
 import { defineSystem, peer, sender, senderOf } from '../../../src/services/system/index.js';
-import type { RowKey } from '../../../src/services/system/storage/rows.js';
+import { RowLog } from '../../../src/services/system/storage/row-log.js';
+import { type RowKey, recordsOf } from '../../../src/services/system/storage/rows.js';
 import { testSystem } from '../../../src/tools/system-test/index.js';
 
 const add = assign({ seen: ({ context, event }: any) => [...context.seen, event.n] });
@@ -168,11 +169,16 @@ test('keys: they are deleted without another call, even after a key from the fut
   const driver: any = {
     spec,
     unixMs: () => nowMs,
-    setRow: (name: RowKey, value?: Uint8Array) =>
-      value ? rows.set(name, value) : rows.delete(name),
+    log: new RowLog('me', 'actor', []),
+    setRow: (name: RowKey, value?: Uint8Array) => {
+      if (value) rows.set(name, value);
+      else rows.delete(name);
+      driver.log.set(name, value);
+      driver.log.write({ write() {} });
+    },
     setTimer: (_: string, micros: number) => (alarmMs = nowMs + micros / 1000),
   };
-  const keys = new IdempotencyKeys(driver, [], spec.idempotencyKeyTtlMs);
+  const keys = new IdempotencyKeys(driver, spec.idempotencyKeyTtlMs);
   for (let n = 0; n <= 10_000; n++) {
     nowMs = n === 0 ? 7_200_000 : 0;
     keys.add(keys.draft({ token: `${n}`, digest: 0 }));
@@ -180,7 +186,9 @@ test('keys: they are deleted without another call, even after a key from the fut
   nowMs = 5001;
   keys.expireSome();
   t.ok(rows.size < 10_000, 'in the same incarnation');
-  const calls = new Calls(driver, [...rows]);
+  const records = Array.from(recordsOf('me', rows), (parts) => Buffer.concat(parts));
+  driver.log = new RowLog('me', 'actor', records);
+  const calls = new Calls(driver, []);
   const advanceTo = (ms: number) => {
     while (alarmMs <= ms) {
       nowMs = alarmMs;

@@ -7,6 +7,7 @@ import { memberAddress, threadNames } from '../../../src/services/system/messagi
 import { encodeMessage, withRoute } from '../../../src/services/system/messaging/messages.js';
 import { receiverOf } from '../../../src/services/system/messaging/receivers.js';
 import { decodeRecord } from '../../../src/services/system/storage/records.js';
+import { liveRows } from '../../../src/services/system/storage/rows.js';
 import { add, call, familyOf, machine, remove, x } from './test-family.js';
 import { message, TestHost } from './test-host.js';
 
@@ -392,7 +393,8 @@ test('family: the time of an expiry survives restarts, and begins with the optio
   const finished = startAt([], 5000).receive(finish).records;
   for (const records of [adopted, finished]) {
     const withoutOption = startAt(records, 9000, {});
-    t.same([list(withoutOption), withoutOption.records.length], [['a done'], records.length]);
+    t.same(list(withoutOption), ['a done']);
+    t.same(liveRows('me', withoutOption.records), liveRows('me', records));
     for (const [startMs, waitMs] of [
       [5400, 600],
       [0, 1000],

@@ -7,7 +7,7 @@ import { Supervisor } from '../../../src/runtime/host/supervision.js';
 import type { SystemFamily } from '../../../src/services/system/define.js';
 import { StateLoader } from '../../../src/services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../../src/services/system/families/partition.js';
-import { loadMembers } from '../../../src/services/system/families/stored-members.js';
+import { StoredMembers } from '../../../src/services/system/families/stored-members.js';
 import type {
   InvokeListener,
   MemberQueries,
@@ -32,6 +32,9 @@ interface Options extends Partial<PartitionHost> {
   readonly isFamily?: boolean;
   /** The Unix time in milliseconds at which the incarnation starts. */
   readonly startMs?: number;
+  /** Gives the host `now`, as on a thread. */
+  readonly hasClock?: boolean;
+  load?(records: Iterable<Uint8Array>, loader: StateLoader): StoredMembers;
 }
 
 export class TestHost {
@@ -60,9 +63,12 @@ export class TestHost {
   constructor(spec: SystemFamily, records: readonly Uint8Array[] = [], options: Options = {}) {
     this.records = [...records];
     const hostOf = () => this.#host(options);
-    const loader = new StateLoader(spec, { isDeploy: true, unixMs: () => options.startMs ?? 0 });
+    const unixMs = options.unixMs ?? (() => (options.startMs ?? 0) + this.now / 1000);
+    const loader = new StateLoader(spec, { isDeploy: true, unixMs });
+    const load = (stored: Iterable<Uint8Array>) =>
+      options.load?.(stored, loader) ?? new StoredMembers('me', loader, stored).convertAll();
     const binding = options.isFamily
-      ? partitionBinding(spec, hostOf, (stored) => loadMembers('me', loader, stored))
+      ? partitionBinding(spec, hostOf, load)
       : machineBinding(spec, hostOf);
     const boot = { name: 'me', incarnation: 1, input: undefined };
     const complete = (port: string) => this.inbox.push({ type: 'completed', port, event: 0 });
@@ -113,7 +119,7 @@ export class TestHost {
     return this;
   }
 
-  #host({ isFamily, startMs = 0, ...more }: Options): PartitionHost {
+  #host({ isFamily, hasClock, startMs = 0, ...more }: Options): PartitionHost {
     const names = isFamily
       ? { actors: { other: {} }, families: { me: {} } }
       : { actors: { me: {}, other: {} } };
@@ -143,6 +149,7 @@ export class TestHost {
       open: (_, queries) => (this.queries = queries),
       addMember: () => true,
       removeMember() {},
+      ...(hasClock && { now: () => this.now }),
       ...more,
     };
   }

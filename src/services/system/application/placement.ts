@@ -8,6 +8,7 @@ import { crashLogBytes, Supervisor } from '../../../runtime/host/supervision.js'
 import { actorPath } from '../../../runtime/storage/directory/actor-path.js';
 import { usage } from '../../../runtime/support/errors.js';
 import { listOf } from '../../../runtime/support/list-of.js';
+import { defaultMaxBytes, machineBytes } from '../../../store/replicas/memory-space.js';
 import type { SystemActor, SystemDefinition } from '../define.js';
 import { FATAL_WORK_CELLS } from '../fatal-work.js';
 import { ACTOR_COUNTERS } from '../host.js';
@@ -18,6 +19,7 @@ import type { SystemOptions } from '../options.js';
 import { liveRowsIn } from '../storage/stored-records.js';
 import { invokesOf } from '../supported.js';
 import { sharedCounters, sharedNumbers } from '../threads/feed.js';
+import type { PackedMemory } from '../threads/memory-guard.js';
 import { FAMILY_COUNTERS, type ThreadInput } from '../threads/thread-host.js';
 import { PromiseSlots } from './promise-slots.js';
 import { REAL_CLOCK } from './snapshot-reader.js';
@@ -42,6 +44,7 @@ export interface Placement {
     | 'counts'
     | 'links'
     | 'callers'
+    | 'memory'
     | 'workMarks'
     | 'mailboxes'
     | 'reportedInvokes'
@@ -68,6 +71,7 @@ export function place(
   // A cell has 32 bits, and a larger share would not lower the backlog's limit anyway.
   linkCells[SYSTEM_CELLS.backlogShare] = Math.min(Math.ceil(maxMemory / 2), 2 ** 31 - 1);
   const callers = sharedNumbers(CALLER_CELLS);
+  const packed = options.join === undefined ? packedMemoryOf(options, threads) : undefined;
   const slots = new PromiseSlots(system.concurrency);
   const placements = new Map<Address, Placement>();
   const reported = new Map<AnyStateMachine, Int32Array>();
@@ -101,6 +105,7 @@ export function place(
           outgoingTo: sharedCounters(spec.persist ? loads.length : 0),
         },
         callers,
+        memory: packed && { ...packed, own: sharedCounters() },
         workMarks: sharedNumbers(FATAL_WORK_CELLS),
         mailboxes: { loads, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>
@@ -122,6 +127,16 @@ export function place(
     for (let index = 0; index < PARTITIONS; index++) add(name, spec, { index, family });
   }
   return placements;
+}
+
+/** Throws `USAGE` for a bad `maxMemory`. */
+function packedMemoryOf(
+  { maxMemory }: Pick<SystemOptions, 'maxMemory'>,
+  threads: number,
+): Omit<PackedMemory, 'own'> {
+  const maxBytes = maxMemory ?? defaultMaxBytes(machineBytes(), threads);
+  if (typeof maxBytes === 'number' && maxBytes > 0) return { maxBytes, total: sharedCounters() };
+  throw usage(`maxMemory must be a positive number of bytes, not ${String(maxMemory)}`);
 }
 
 /** For a system with a data directory, whose user may expect that everything is stored. */

@@ -34,6 +34,7 @@ import {
   withRoute,
 } from '../messaging/messages.js';
 import type { Outbox } from '../outbox.js';
+import type { RowLog } from '../storage/row-log.js';
 import type { Row, RowKey } from '../storage/rows.js';
 import { CallLog } from './call-log.js';
 import { IdempotencyKeys, KEYS_BYTES_MAX, type UsedKey } from './idempotency-keys.js';
@@ -58,6 +59,7 @@ const CLEANUP_MS = { batch: 1_000, again: 10, longest: 24 * 3_600_000 };
 export interface CallDriver {
   readonly names: SystemNames;
   readonly outbox: Outbox;
+  readonly log: RowLog;
   readonly spec: { readonly persist?: boolean; readonly idempotencyKeyTtlMs?: number };
   /** A user's simulation has none, and its calls have no numbers. */
   readonly fatalWork: FatalWork | undefined;
@@ -73,8 +75,8 @@ export interface CallDriver {
   /** Sends at once, without waiting for the disk. */
   send(message: Outgoing): void;
   deliver(delivery: Delivery): Rejection | undefined;
-  /** Returns an error while the system takes no calls. */
-  backlogError(): Error | undefined;
+  /** Returns an error while the system has no capacity for a call to this receiver. */
+  capacityError(receiver: Address): Error | undefined;
 }
 
 /** A call that has arrived. */
@@ -109,7 +111,7 @@ export class Calls {
     const { spec, fatalWork, receipts, callers } = driver;
     this.#driver = driver;
     this.#log = spec.persist && fatalWork ? new CallLog(rows, receipts, callers) : undefined;
-    this.#keys = new IdempotencyKeys(driver, rows, spec.idempotencyKeyTtlMs);
+    this.#keys = new IdempotencyKeys(driver, spec.idempotencyKeyTtlMs);
     for (const reply of this.#log?.loadedReplies ?? []) {
       const isElsewhere = receipts || reply.to.includes('@') || isForRemoteCaller(reply);
       if (driver.isRestart || isElsewhere) driver.send(reply);
@@ -136,7 +138,7 @@ export class Calls {
       const step = `the step of '${delivery.event.type}' in '${delivery.to}'`;
       this.#refuse(call, fatalError(step, 'thread'));
     } else {
-      const full = delivery.kind === 'remove' ? undefined : this.#driver.backlogError();
+      const full = delivery.kind === 'remove' ? undefined : this.#driver.capacityError(delivery.to);
       if (full !== undefined) this.#refuse(call, full, 'full');
       else if (header?.key !== undefined) this.#runWithKey(call, header, header.key);
       else this.#answer(call, this.#run(call));

@@ -23,6 +23,8 @@ import type { Command } from './calls/messages.js';
 import { RemoteApplication } from './calls/remote-application.js';
 import { remoteReferences } from './calls/remote-references.js';
 import { reportedHealth } from './calls/reported-health.js';
+import { DeployCheck } from './deploy-check.js';
+import { eagerRowsIn } from './epoch-rows.js';
 import { ClusterServer } from './server.js';
 import { StartRule } from './start-rule.js';
 import { StorePorts } from './store-ports.js';
@@ -40,6 +42,7 @@ const WAITING = {
   forServer:
     'waiting for an active server: ' +
     "no server that runs the recorded version, or a majority's, has taken over",
+  forConversion: 'waiting until the active version has converted all members, before this deploy',
   forDeploy: 'waiting for this version to take over, because a majority of the servers may run it',
 };
 
@@ -53,6 +56,7 @@ export class ClusterSystem {
   readonly #store: Store<ShardedTopology>;
   readonly #parts: ModuleParts;
   readonly #cluster = { clusterVersion: () => this.#store.replicas.system.clusterVersion };
+  readonly #check: DeployCheck;
   readonly #name: string;
   readonly #dataDir: string;
   readonly #backups: Backups;
@@ -74,6 +78,7 @@ export class ClusterSystem {
   constructor(store: Store<ShardedTopology>, parts: ModuleParts, dataDir: string) {
     this.#store = store;
     this.#parts = { ...parts, options: { ...parts.options, maxMemory: store.replicas.maxMemory } };
+    this.#check = new DeployCheck({ ...this.#parts, cluster: this.#cluster });
     this.#name = store.replicas.layout.server as string;
     this.#dataDir = dataDir;
     this.#administer = lazyAdmin(() => this.#running as RunningSystem, store);
@@ -95,7 +100,7 @@ export class ClusterSystem {
 
   /** Resolves when this server could take over, and reaches the active one; see `StartRule`. */
   async start(): Promise<RunningSystem> {
-    const { definition, version, options } = this.#parts;
+    const { version, options, localMemory } = this.#parts;
     const store = this.#store;
     const capacity = await store.started;
     const ports = new StorePorts(store);
@@ -104,13 +109,13 @@ export class ClusterSystem {
     const registered = await new Promise<TableState>((done) => {
       ports.table.control({ type: 'register', server: this.#name, servers }, done);
     });
-    if (registered.version !== version) {
-      const rows = await new Promise<TableRows>((done) => ports.table.readRows(null, done));
-      checkRows(definition, rows, options, this.#cluster);
-    }
+    const isDeploy = registered.version !== version;
+    if (isDeploy) await this.#checkState(ports, registered);
     await ports.survey();
     if (this.#leaving !== undefined) throw new ConclaveError('CLOSED', 'the start was aborted');
     const server = this.#serve(ports, registered, () => capacity.assert());
+    if (isDeploy)
+      void this.#check.follow(localMemory, () => server.view().table.version !== version);
     await this.#untilStarted(new StartRule(server, ports));
     store.onClose({ beforeHandOver: () => this.leave() });
     store.replicas.health.collectors.push({
@@ -128,11 +133,22 @@ export class ClusterSystem {
 
   /** Hands the actors over, and ends the application's calls. Idempotent. */
   leave(): Promise<void> {
+    this.#check.close();
     this.#leaving ??= this.#leave(this.#server).finally(() => {
       this.#callerPort.close();
       this.#ports?.close();
     });
     return this.#leaving;
+  }
+
+  /** Rejects with `ACTOR_FAILED` if this version could not take over from the stored state. */
+  async #checkState({ table }: StorePorts, registered: TableState): Promise<void> {
+    const onWait = (): void => this.#store.replicas.warn('system', WAITING.forConversion);
+    const memory = await this.#check.atStart(this.#parts.localMemory, registered, onWait);
+    const start = memory
+      ? { rows: eagerRowsIn(memory, null), memory }
+      : { rows: await new Promise<TableRows>((done) => table.readRows(null, done)) };
+    checkRows({ ...this.#parts, cluster: this.#cluster }, start);
   }
 
   async #untilStarted(rule: StartRule): Promise<void> {
@@ -163,14 +179,13 @@ export class ClusterSystem {
       { name: this.#name, version, registered },
       {
         ...ports,
+        localMemory: this.#parts.localMemory,
         loadDrivers: (done) => {
-          ThreadDrivers.load(this.#parts, this.#store.replicas.system.versionCell).then(
-            (drivers) => {
-              this.#drivers = drivers;
-              done(drivers);
-            },
-            done,
-          );
+          const { versionCell } = this.#store.replicas.system;
+          ThreadDrivers.load(this.#parts, this.#check, versionCell).then((drivers) => {
+            this.#drivers = drivers;
+            done(drivers);
+          }, done);
         },
         report: (event) => this.#report(event),
         toCaller: (connection, frame) => this.#callerPort.send(connection, frame),

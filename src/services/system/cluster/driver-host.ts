@@ -12,6 +12,7 @@ import { fatalError } from '../fatal-work.js';
 import type { MachineHost, RunningInvoke, TablePort } from '../host.js';
 import { invokesPromise } from '../promise-options.js';
 import { withoutPlace } from '../storage/rows.js';
+import type { ReplicaPort } from '../storage/unapplied-rows.js';
 import { clusterUnixMs, TENURE_CELLS } from './tenure.js';
 
 /** The connection of an incarnation to the thread that runs the server. */
@@ -21,6 +22,8 @@ export interface DriverLink {
   readonly cells: Float64Array;
   /** Its only element is the number of this driver's running promises. */
   readonly promises: Int32Array;
+  /** Undefined if the driver has got all its rows at its start. */
+  readonly replica: ReplicaPort | undefined;
   /** Passes on one turn's rows. `onCommit` gets the token once they are committed. */
   write(rows: Uint8Array, token: number): void;
   onCommit(listener: (token: number) => void): void;
@@ -80,9 +83,14 @@ function tablePort(link: DriverLink): TablePort {
       lastToken = token;
     },
     forget: () => {},
+    replica: link.replica,
     receipts: {
       elapsedMs: () => link.loop.elapsedMs(),
-      confirmedMs: (slot) => link.cells[TENURE_CELLS.confirmedMs + slot] ?? Infinity,
+      confirmedMs: (slot) => {
+        const confirmedMs = link.cells[TENURE_CELLS.confirmedMs + slot];
+        assert(confirmedMs !== undefined, 'a stored reply belongs to the slot of a server');
+        return confirmedMs;
+      },
     },
     flush: () => {
       if (writer.sizeBytes === 0) return;

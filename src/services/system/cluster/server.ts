@@ -24,9 +24,11 @@ import { ActiveLink, type ActiveServer } from './calls/active-link.js';
 import { Relay, type RelayTarget, type Route } from './calls/relay.js';
 import type { LinkListener } from './calls/session-link.js';
 import { decodeFrame, TRAFFIC } from './calls/stream.js';
+import { EpochRows, type StartRows } from './epoch-rows.js';
 import { MajorityClock } from './majority-clock.js';
 import { type Cancel, randomId, type TableClient } from './table/client.js';
-import type { ControlResult, TableProgress, TableRows, TableState } from './table/protocol.js';
+import type { ControlResult, TableProgress, TableState } from './table/protocol.js';
+import type { TableMemory } from './table/table-memory.js';
 import {
   type ClusterView,
   isNewer,
@@ -61,18 +63,22 @@ export interface Drivers {
 export interface DriverEpoch {
   readonly tenure: Tenure;
   readonly relay: Relay;
-  readonly rows: TableRows;
+  /** The rows of all drivers at the claim, and the source of the rows for a driver's restart. */
+  readonly start: StartRows;
+  readonly rows: EpochRows;
   /** The highest `ServerStatus.survivedEpoch` that this server knows of. */
   survivedEpoch(): number;
 }
 
-interface Epoch extends Pick<DriverEpoch, 'tenure' | 'relay'> {
+interface Epoch extends Pick<DriverEpoch, 'tenure' | 'relay' | 'rows'> {
   readonly drivers: Drivers;
 }
 
 export interface ServerPorts {
   readonly loop: EventLoop;
   readonly table: TableClient;
+  /** The memory of this server's replica of the table, if the server has had a replica. */
+  localMemory(): TableMemory | undefined;
   /** Allocates memory that the drivers' threads can read. */
   sharedNumbers(length: number): Float64Array;
   /** May lose the message, whose parts it concatenates. */
@@ -245,7 +251,9 @@ export class ClusterServer {
     if (vacancy && this.#state.matches({ role: { standby: 'watching' } })) {
       if (isTurnOf(view, this.#name, vacantMs)) this.#send({ type: 'tableVacant', vacancy });
     } else if (this.role === 'active') {
-      if (shouldHandOver(view, this.#name, this.version)) this.#send({ type: 'handoverNeeded' });
+      const isNeeded =
+        this.#epoch?.rows.isStalled || shouldHandOver(view, this.#name, this.version);
+      if (isNeeded) this.#send({ type: 'handoverNeeded' });
     }
     this.#announce('ifChanged');
   }
@@ -430,18 +438,18 @@ export class ClusterServer {
       afterCommit: (done) => tenure.afterCommit(done),
       transmit: (route, frame) => this.#transmit(route, frame),
     });
-    this.#epoch = { tenure, relay, drivers };
+    this.#epoch = { tenure, relay, drivers, rows: new EpochRows(tenure, this.#ports.localMemory) };
   }
 
   #boot(): void {
     const epoch = this.#held;
-    const { tenure, relay, drivers } = epoch;
+    const { tenure, relay, drivers, rows } = epoch;
     const survivedEpoch = (): number => {
       const others = this.#peers.values().map(({ status }) => status.survivedEpoch ?? 0);
       return Math.max(this.#survivedEpoch, ...others);
     };
-    tenure.readRows(null, (rows) => {
-      drivers.start({ tenure, relay, rows, survivedEpoch }, (error) => {
+    rows.read(null, (start) => {
+      drivers.start({ tenure, relay, rows, start, survivedEpoch }, (error) => {
         if (this.#epoch !== epoch) return;
         const { version } = this;
         if (error === undefined) this.#send({ type: 'driversBooted' });

@@ -16,6 +16,7 @@ import { loadDefinition } from '../module-file.js';
 import type { RunningSystem, SystemOptions } from '../options.js';
 import { ClusterSystem } from './cluster-system.js';
 import { CONTENT, importDirectory, retireImportedLogs } from './stored-rows.js';
+import { LocalReplica } from './table/local-replica.js';
 
 const TABLE: Content = {
   name: CONTENT,
@@ -50,12 +51,15 @@ export async function startCluster(url: string, options: SystemOptions): Promise
   const definition = await loadDefinition(url);
   requirePersist(definition);
   const code = newPinnedCode(hash.files.map(([file]) => file));
-  const parts = { definition, hash, code, version: versionOf(definition, hash), options };
-  await importDirectory(path, definition, options);
+  const version = versionOf(definition, hash);
+  await importDirectory(path, { definition, version, options });
+  const replica = new LocalReplica();
+  const parts = { definition, hash, code, version, options, localMemory: replica.memory };
   let system: ClusterSystem | undefined;
   let refusal: unknown;
   const create = async (store: Store<ShardedTopology>): Promise<RunningSystem> => {
     system = new ClusterSystem(store, parts, path);
+    store.onClose({ afterHandOver: async () => replica.close() });
     try {
       return await system.start();
     } catch (error) {
@@ -67,9 +71,11 @@ export async function startCluster(url: string, options: SystemOptions): Promise
   const onJoined = (): void => retireImportedLogs(path);
   try {
     // The table's replica, the controller's and the gateway share one thread.
-    return await openStore(TABLE, { ...storeOptions, threads: 1, onJoined }, create);
+    const content = { ...TABLE, input: replica.input };
+    return await openStore(content, { ...storeOptions, threads: 1, onJoined }, create);
   } catch (error) {
     await system?.leave();
+    replica.close();
     // The store gives `ACTOR_FAILED` the code of its cause, which a single server does not.
     throw hasCode(refusal, 'ACTOR_FAILED') ? refusal : error;
   }

@@ -16,7 +16,9 @@ const SURVEY_MS = 2_000;
 /** A leadership transfer interrupts the commits, so a failed one is not repeated at once. */
 const TRANSFER_AGAIN_MS = 2_000;
 
-export class StorePorts implements Omit<ServerPorts, 'loadDrivers' | 'report' | 'toCaller'> {
+export class StorePorts
+  implements Omit<ServerPorts, 'loadDrivers' | 'report' | 'toCaller' | 'localMemory'>
+{
   readonly loop = PROCESS_LOOP;
   readonly sharedNumbers = sharedNumbers;
   readonly table: TableClient;

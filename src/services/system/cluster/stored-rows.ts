@@ -29,22 +29,18 @@ import { checkStoredState, refusal } from '../application/lost-state.js';
 import type { SystemActor, SystemDefinition } from '../define.js';
 import { UNCLAIMED } from '../deploys/migration.js';
 import { StateLoader } from '../deploys/state-loader.js';
-import { loadMembers, unloadableError } from '../families/stored-members.js';
+import { familyCodeOf } from '../deploys/version.js';
+import { StoredMembers, unloadableError } from '../families/stored-members.js';
 import { ownerOf } from '../messaging/addresses.js';
 import type { SystemBackup, SystemOptions } from '../options.js';
 import { nextBatch } from '../storage/backup-capture.js';
 import { adoptBackup, assertUnused, BackupWriter } from '../storage/backup-files.js';
-import { encodeRow, liveRows } from '../storage/rows.js';
-import { liveRowsIn } from '../storage/stored-records.js';
+import { liveRows, recordsIn } from '../storage/rows.js';
+import { liveRecordsIn } from '../storage/stored-records.js';
 import { expectedUnusedLogs, hasState, nameOf } from '../storage/unused-state.js';
 import { driverSpecsOf } from './driver-specs.js';
-import {
-  EMPTY_STATE,
-  encodeSection,
-  recordsIn,
-  snapshotHead,
-  type TableRows,
-} from './table/protocol.js';
+import type { StartRows } from './epoch-rows.js';
+import { EMPTY_STATE, encodeSection, snapshotHead, type TableRows } from './table/protocol.js';
 import { sectionsOf } from './table/table.js';
 
 /** The `Content.name` of the table. */
@@ -54,6 +50,14 @@ const IMPORTED = 'before-cluster';
 
 type CheckOptions = Pick<SystemOptions, 'skipIncompatible'>;
 
+/** The code that is about to load stored rows. */
+export interface CheckedModule {
+  readonly definition: SystemDefinition;
+  readonly version: string;
+  readonly options: CheckOptions & Pick<SystemOptions, 'signal'>;
+  readonly cluster?: ClusterVersionSource;
+}
+
 /** The persistent named actors and partitions. */
 function persistentDriversOf(definition: SystemDefinition): Map<Address, SystemActor> {
   return new Map([...driverSpecsOf(definition)].filter(([, { persist }]) => persist));
@@ -62,12 +66,14 @@ function persistentDriversOf(definition: SystemDefinition): Map<Address, SystemA
 /** Returns the actors and families whose state the module skips. Throws `ACTOR_FAILED`. */
 export function checkUnclaimedRows(
   definition: SystemDefinition,
-  rows: TableRows,
+  { rows, memory }: StartRows,
   { skipIncompatible }: CheckOptions,
 ): string[] {
   const drivers = persistentDriversOf(definition);
   const unclaimed = [...rows].filter(([driver, sections]) => {
-    return !drivers.has(driver) && hasState(liveRows(ownerOf(driver), recordsIn(sections)));
+    if (drivers.has(driver)) return false;
+    if (memory?.rowsOf(driver)?.tables.member.size) return true;
+    return hasState(liveRows(ownerOf(driver), recordsIn(sections)));
   });
   const owners = [...new Set(unclaimed.map(([driver]) => ownerOf(driver)))].sort();
   if (owners.length === 0 || skipIncompatible) return owners;
@@ -78,14 +84,14 @@ export function checkUnclaimedRows(
   throw refusal(problem, new ConclaveError('INCOMPATIBLE', message));
 }
 
-/** Throws `ACTOR_FAILED` if the drivers would refuse to start from these rows. */
-export function checkRows(
-  definition: SystemDefinition,
-  rows: TableRows,
-  options: CheckOptions,
-  cluster?: ClusterVersionSource,
-): void {
-  checkUnclaimedRows(definition, rows, options);
+/**
+ * Throws `ACTOR_FAILED` if the drivers would refuse to start from these rows. It does not read the
+ * members in `start.memory`; see `deploy-check.ts`.
+ */
+export function checkRows(module: CheckedModule, start: StartRows): void {
+  const { rows } = start;
+  const { definition, version, options, cluster } = module;
+  checkUnclaimedRows(definition, start, options);
   const drivers = [...persistentDriversOf(definition)];
   for (const [owner, own] of Map.groupBy(drivers, ([driver]) => ownerOf(driver))) {
     const [first, spec] = own[0] as [Address, SystemActor];
@@ -95,15 +101,15 @@ export function checkRows(
       if (first === owner) {
         const record = liveRows(owner, recordsOf(owner)).get(owner);
         if (record !== undefined) loader.loadActor(owner, record);
-      } else if (!options.skipIncompatible) {
-        const unfit = own
-          .values()
-          .map(([driver]) => loadMembers(owner, loader, recordsOf(driver)))
-          .filter(({ misfits }) => misfits.length > 0)
-          .toArray();
-        const count = unfit.reduce((sum, { misfits }) => sum + misfits.length, 0);
-        if (unfit[0] !== undefined) throw unloadableError(owner, unfit[0], count);
+        continue;
       }
+      const source = { code: familyCodeOf(version, spec), cluster };
+      const unfit = own
+        .map(([driver]) => new StoredMembers(owner, loader, recordsOf(driver), source))
+        .map((members) => members.convertAll().misfits)
+        .filter(({ count }) => count > 0 && !options.skipIncompatible);
+      const count = unfit.reduce((sum, misfits) => sum + misfits.count, 0);
+      if (unfit[0] !== undefined) throw unloadableError(owner, unfit[0], count);
     } catch (cause) {
       throw refusal(`cannot start '${owner}'`, cause as Error);
     }
@@ -115,11 +121,8 @@ export function checkRows(
  * restore, which the other servers copy. The logs stay until `retireImportedLogs`, so a single
  * server can still use the directory if no cluster forms.
  */
-export async function importDirectory(
-  dataDir: string,
-  definition: SystemDefinition,
-  options: CheckOptions & Pick<SystemOptions, 'signal'>,
-): Promise<void> {
+export async function importDirectory(dataDir: string, module: CheckedModule): Promise<void> {
+  const { definition, options } = module;
   adoptBackup(dataDir);
   const has = (name: string): boolean => existsSync(join(dataDir, name));
   const isPending = has(BACKUP_FILE) && has(RESTORE_FILE);
@@ -132,7 +135,7 @@ export async function importDirectory(
       const problem = `${dataDir} belongs to a system with the 'server' option`;
       throw usage(`${problem}, whose stored addresses would be wrong in a cluster; omit 'join'`);
     }
-    checkRows(definition, rows, options);
+    checkRows(module, { rows });
     directory.finishRaise();
     const backup = await saveToFile(backupOf(rows), join(dataDir, BACKUP_FILE), options);
     writePendingRestore(dataDir, newRestore(backup));
@@ -168,11 +171,7 @@ function rowsIn(dataDir: string, definition: SystemDefinition, options: CheckOpt
   ]) {
     const path = join(dataDir, ACTORS, folder);
     const owner = ownerOf(driver);
-    const live = existsSync(path) ? liveRowsIn(path, owner) : new Map();
-    const records = live
-      .entries()
-      .map((row) => [row[0], concatenate(encodeRow(owner, row))] as const);
-    const sections = [...sectionsOf(records)];
+    const sections = existsSync(path) ? [...sectionsOf(liveRecordsIn(path, owner))] : [];
     if (sections.length > 0) rows.set(driver, sections);
   }
   return rows;

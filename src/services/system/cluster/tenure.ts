@@ -49,9 +49,12 @@ export const TENURE_CELLS = {
   isOnProbation: 3,
   /** The cluster's Unix time minus `EventLoop.elapsedMs`. */
   unixOffsetMs: 4,
+  /** The epoch, and the sequence of its last accepted commit. */
+  epoch: 5,
+  sequence: 6,
   /** From here on, one cell for each slot; see `ReplyReceipts.confirmedMs`. */
-  confirmedMs: 5,
-  length: 5 + SLOTS,
+  confirmedMs: 7,
+  length: 7 + SLOTS,
 } as const;
 
 /** The cluster's time, on any thread. It does not jump when the system clock is set. */
@@ -101,6 +104,7 @@ export class Tenure {
     this.claimed = claimed;
     this.progress = { epoch, sequence, holder, version };
     this.cells[TENURE_CELLS.leaseEndMs] = claimSentMs + LEASE_MS;
+    this.cells[TENURE_CELLS.epoch] = epoch;
     const waitMs = isQuiet ? 0 : LEASE_MS + LEASE_MARGIN_MS;
     this.cells[TENURE_CELLS.callbacksFromMs] = loop.elapsedMs() + waitMs;
     this.cells[TENURE_CELLS.unixOffsetMs] = loop.unixMs() - loop.elapsedMs();
@@ -230,6 +234,7 @@ export class Tenure {
       this.cells[TENURE_CELLS.leaseEndMs] = sentMs + LEASE_MS;
       this.#followTime(unixMsInCommitResult(result), sentMs);
       this.progress = { epoch, sequence, holder, version: note?.version ?? this.progress.version };
+      this.cells[TENURE_CELLS.sequence] = sequence;
       if (isLast) done();
       else this.#commit(rest.subarray(bytes.length), undefined, done);
     });

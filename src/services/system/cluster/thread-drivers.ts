@@ -1,29 +1,34 @@
 /** The drivers of one epoch on worker threads, in an actor system of their own. */
-import type { MessagePort } from 'node:worker_threads';
+import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
+import { hasClusterVersion8 } from '../../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import { assert } from '../../../../machines/assert.js';
+import { SKIPPED_MEMBERS_EVENT } from '../../../runtime/host/control-protocol.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { hasChanged, type ModuleHash } from '../../../runtime/loader/module-hash.js';
 import { isRecorded, type PinnedCode } from '../../../runtime/loader/pinned.js';
-import { usage } from '../../../runtime/support/errors.js';
+import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { queueMicrotask } from '../../../runtime/support/timers.js';
 import { DEFAULT_DRAIN } from '../application/application.js';
 import { place } from '../application/placement.js';
 import { REAL_CLOCK } from '../application/snapshot-reader.js';
 import type { SystemDefinition } from '../define.js';
+import type { Changes } from '../families/summaries.js';
 import { ownerOf } from '../messaging/addresses.js';
 import { type OpenSystem, openThreads, spawnAll, warnOfSkippedState } from '../open-threads.js';
 import type { CloseOptions, SystemOptions } from '../options.js';
-import { liveRows } from '../storage/rows.js';
+import { liveRows, recordsIn } from '../storage/rows.js';
 import { sharedCounters } from '../threads/feed.js';
 import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
 import { ThreadTarget } from './calls/thread-target.js';
+import type { DeployCheck } from './deploy-check.js';
+import type { StartRows } from './epoch-rows.js';
 import { Probation, type WaitingStep } from './probation.js';
 import type { DriverEpoch, Drivers } from './server.js';
 import { checkUnclaimedRows } from './stored-rows.js';
-import { recordsIn } from './table/protocol.js';
-import { clusterUnixMs, TENURE_CELLS } from './tenure.js';
+import type { TableMemory } from './table/table-memory.js';
+import { clusterUnixMs, TENURE_CELLS, type Tenure } from './tenure.js';
 import { type DriverStart, type FromDriver, PROCESS_LOOP, VERDICTS } from './thread-link.js';
 
 const POLL_MS = 5;
@@ -38,12 +43,15 @@ export interface ModuleParts {
   readonly code: PinnedCode;
   readonly version: string;
   readonly options: SystemOptions;
+  /** See `ServerPorts.localMemory`. */
+  localMemory(): TableMemory | undefined;
 }
 
 /** The channel to one incarnation of a driver; see `thread-link.ts`. */
 interface DriverChannel {
   readonly port: MessagePort;
   readonly promises: Int32Array;
+  receive(message: FromDriver): void;
   step?: WaitingStep;
 }
 
@@ -51,6 +59,7 @@ export class ThreadDrivers implements Drivers {
   opened!: OpenSystem;
   target!: ThreadTarget;
   readonly #parts: ModuleParts;
+  readonly #check: DeployCheck;
   readonly #channels = new Map<Address, DriverChannel>();
   /** Resolves when each driver has loaded the module. */
   readonly #loaded = Promise.withResolvers<void>();
@@ -58,14 +67,18 @@ export class ThreadDrivers implements Drivers {
   #booted!: Promise<void>;
   /** A new version writes nothing until all its drivers have booted, so the old one can return. */
   #heldWrites: (() => void)[] | undefined;
-  #epoch: (Pick<DriverEpoch, 'tenure' | 'relay'> & { readonly probation: Probation }) | undefined;
+  #epoch: (Omit<DriverEpoch, 'start'> & { readonly probation: Probation }) | undefined;
 
   /**
    * `versionCell` is that of the store's actor system. Rejects with `ACTOR_FAILED`, or with `USAGE`
    * if the module was edited during the server's start.
    */
-  static async load(parts: ModuleParts, versionCell: Int32Array): Promise<ThreadDrivers> {
-    const drivers = new ThreadDrivers(parts);
+  static async load(
+    parts: ModuleParts,
+    check: DeployCheck,
+    versionCell: Int32Array,
+  ): Promise<ThreadDrivers> {
+    const drivers = new ThreadDrivers(parts, check);
     const isFirst = !isRecorded(parts.code);
     await drivers.#open(versionCell);
     try {
@@ -78,32 +91,20 @@ export class ThreadDrivers implements Drivers {
     }
   }
 
-  private constructor(parts: ModuleParts) {
+  private constructor(parts: ModuleParts, check: DeployCheck) {
     this.#parts = parts;
+    this.#check = check;
   }
 
-  start({ tenure, relay, rows, survivedEpoch }: DriverEpoch, done: (error?: Error) => void): void {
-    const { definition, version, options } = this.#parts;
-    const { system, counters, placements } = this.opened;
+  start({ start, ...epoch }: DriverEpoch, done: (error?: Error) => void): void {
+    const { tenure, survivedEpoch } = epoch;
+    const { placements } = this.opened;
     assert(this.#epoch === undefined, 'the drivers serve only one epoch');
     const probation = new Probation(tenure, PROCESS_LOOP, survivedEpoch);
-    const isChecked = tenure.claimed.version === version;
-    this.#epoch = { tenure, relay, probation };
-    try {
-      warnOfSkippedState(system, checkUnclaimedRows(definition, rows, isChecked ? SKIPS : options));
-    } catch (error) {
-      done(error as Error);
-      return;
-    }
-    for (const name of placements.keys()) this.#sendRows(name, rows.get(name), { isChecked });
-    if (!isChecked) this.#heldWrites = [];
-    Atomics.sub(counters, SYSTEM_COUNTERS.loading, 1);
-    this.#booted.then(async () => {
-      if (!isChecked) await new Promise<void>((done) => tenure.note({ version }, done));
-      for (const write of this.#heldWrites ?? []) write();
-      this.#heldWrites = undefined;
+    this.#epoch = { ...epoch, probation };
+    this.#boot(tenure, start).then(async () => {
       done();
-      // A partition answers a count once all its members have started.
+      // A partition answers a count once the members that were due have started.
       const partitions = [...placements].filter(([, { input }]) => input.partition);
       await Promise.allSettled(partitions.map(([name, it]) => it.reader.count(name, NO_LIMITS)));
       probation.onStarted((done) => void this.#passMailboxes().then(done));
@@ -140,7 +141,7 @@ export class ThreadDrivers implements Drivers {
   }
 
   async #open(versionCell: Int32Array): Promise<void> {
-    const { definition, hash, code, options } = this.#parts;
+    const { definition, hash, code, version, options } = this.#parts;
     const { network, onActorEvent: onEvent = options.onEvent } = options;
     const placements = place(definition, options, (driver) => ({
       ...REAL_CLOCK,
@@ -167,8 +168,45 @@ export class ThreadDrivers implements Drivers {
     // The drivers boot once this server has counted down too.
     Atomics.add(this.opened.counters, SYSTEM_COUNTERS.loading, 1);
     const { signal: _, ...withoutSignal } = options;
-    this.#booted = spawnAll(this.opened, hash.url, withoutSignal, code);
+    this.#booted = spawnAll(this.opened, { url: hash.url, version, pinned: code }, withoutSignal);
     this.#booted.catch(() => {});
+  }
+
+  async #boot(tenure: Tenure, start: StartRows): Promise<void> {
+    const { definition, version, options } = this.#parts;
+    const { system, counters, placements } = this.opened;
+    const isDeploy = tenure.claimed.version !== version;
+    warnOfSkippedState(system, checkUnclaimedRows(definition, start, isDeploy ? options : SKIPS));
+    // Below version 8, no row can say that a conversion is unfinished, so each driver converts all.
+    const hasVersion8 = hasClusterVersion8({ clusterVersion: () => system.clusterVersion });
+    const checked = isDeploy && hasVersion8 ? start.memory : undefined;
+    if (checked !== undefined) {
+      await this.#check.catchUp(checked);
+      for (const it of this.#check.verify(checked)) system.warn(SKIPPED_MEMBERS_EVENT, it, {});
+    }
+    if (this.#epoch === undefined) throw new ConclaveError('CLOSED', 'the drivers have stopped');
+    for (const name of placements.keys()) {
+      this.#sendRows(name, start, isDeploy ? checked && this.#check.changesOf(name) : 'records');
+    }
+    if (isDeploy) this.#heldWrites = [];
+    Atomics.sub(counters, SYSTEM_COUNTERS.loading, 1);
+    await this.#booted;
+    if (isDeploy) await this.#recordVersion(tenure);
+  }
+
+  /**
+   * One commit has the new version and the first write of each driver. That write begins a
+   * partition's conversion pass, so no later version can overtake the pass.
+   */
+  #recordVersion(tenure: Tenure): Promise<void> {
+    for (const { port, receive } of this.#channels.values()) {
+      for (let it = receiveMessageOnPort(port); it; it = receiveMessageOnPort(port)) {
+        receive(it.message);
+      }
+    }
+    for (const write of this.#heldWrites ?? []) write();
+    this.#heldWrites = undefined;
+    return new Promise((done) => tenure.note({ version: this.#parts.version }, done));
   }
 
   /** A driver answers an inspection in a turn, after the inputs that have arrived before it. */
@@ -193,15 +231,20 @@ export class ThreadDrivers implements Drivers {
   }
 
   #connect(driver: Address, incarnation: number): void {
-    const channel = { port: this.opened.system.channel(driver), promises: sharedCounters() };
-    this.#channels.set(driver, channel);
-    channel.port.on('message', (message: FromDriver) => {
+    const receive = (message: FromDriver): void => {
       // The next incarnation may have read the rows already, so a late write must not follow.
       if (this.#channels.get(driver) !== channel) return;
       if (message.type !== 'loaded') this.#receive(driver, channel, message);
       else if (incarnation > 1) this.#restart(driver, channel);
       else if (++this.#loadedCount === this.opened.placements.size) this.#loaded.resolve();
-    });
+    };
+    const channel = {
+      port: this.opened.system.channel(driver),
+      promises: sharedCounters(),
+      receive,
+    };
+    this.#channels.set(driver, channel);
+    channel.port.on('message', receive);
     if (incarnation > 1) this.#epoch?.relay.broadcast({ type: 'resend', driver });
   }
 
@@ -227,9 +270,13 @@ export class ThreadDrivers implements Drivers {
   }
 
   #restart(driver: Address, channel: DriverChannel): void {
-    this.#readRows(driver, (sections) => {
-      if (this.#channels.get(driver) !== channel) return;
-      this.#sendRows(driver, sections, { isChecked: true });
+    const { tenure, rows } = this.#epoch ?? {};
+    tenure?.afterCommit(() => {
+      rows?.read(driver, (start) => {
+        if (this.#channels.get(driver) !== channel) return;
+        // A driver that restarts before the new version's first write must convert its rows again.
+        this.#sendRows(driver, start, this.#heldWrites === undefined ? 'records' : undefined);
+      });
     });
   }
 
@@ -238,12 +285,15 @@ export class ThreadDrivers implements Drivers {
     tenure?.afterCommit(() => tenure.readRows(driver, (rows) => done(rows.get(driver) ?? [])));
   }
 
-  #sendRows(driver: Address, rows: Uint8Array[] = [], { isChecked }: { isChecked: boolean }): void {
+  #sendRows(driver: Address, start: StartRows, changes: Changes | undefined): void {
     const { port, promises } = this.#channels.get(driver) ?? {};
     const { cells } = this.#epoch?.tenure ?? {};
     if (port === undefined || promises === undefined || cells === undefined) return;
+    const rows = start.rows.get(driver) ?? [];
+    const memory = start.memory?.arena.buffer;
     const buffers = rows.map(({ buffer }) => buffer as ArrayBuffer);
-    port.postMessage({ rows, isChecked, cells, promises } satisfies DriverStart, buffers);
+    const message: DriverStart = { driver, rows, memory, changes, cells, promises };
+    port.postMessage(message, buffers);
   }
 }
 

@@ -5,12 +5,16 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
+import type { Address } from '../../../../actors/ports.js';
 import { processClock } from '../../../runtime/host/clock.js';
 import { eventDigestOf } from '../../../runtime/support/event-digest.js';
 import { type EventLoop, THREAD_LOOP } from '../../../runtime/support/event-loop.js';
+import type { Changes } from '../families/summaries.js';
+import { recordsIn } from '../storage/rows.js';
 import { sharedCounters } from '../threads/feed.js';
 import type { DriverLink } from './driver-host.js';
-import { recordsIn } from './table/protocol.js';
+import { replicaPort } from './epoch-rows.js';
+import { TableMemory } from './table/table-memory.js';
 
 /** All threads of the process have this clock, so they can compare times in shared memory. */
 export const PROCESS_LOOP: EventLoop = {
@@ -24,10 +28,15 @@ export const VERDICTS = { waiting: 0, run: 1, fatal: 2 } as const;
 
 /** The first message to a driver. Each later one is the token of a committed write. */
 export interface DriverStart extends Pick<DriverLink, 'cells' | 'promises'> {
-  /** See `TableRows`. */
+  readonly driver: Address;
+  /** See `StartRows`. */
   readonly rows: readonly Uint8Array[];
-  /** The rows were checked against this version before, so a member can wait for its first use. */
-  readonly isChecked: boolean;
+  readonly memory: ArrayBufferLike | undefined;
+  /**
+   * Set if the members were checked against this version, so that each can wait for its first use.
+   * Their conversion then changes at most this much.
+   */
+  readonly changes: Changes | undefined;
 }
 
 export type FromDriver =
@@ -38,7 +47,7 @@ export type FromDriver =
 
 export interface JoinedDriver {
   readonly records: Iterable<Uint8Array>;
-  readonly isChecked: boolean;
+  readonly changes: DriverStart['changes'];
   readonly link: Omit<DriverLink, 'onStop'>;
 }
 
@@ -46,11 +55,13 @@ export interface JoinedDriver {
 export async function joinServer(port: MessagePort): Promise<JoinedDriver> {
   const post = (message: FromDriver): void => port.postMessage(message);
   post({ type: 'loaded' });
-  const [{ rows, isChecked, cells, promises }] = (await once(port, 'message')) as [DriverStart];
+  const [start] = (await once(port, 'message')) as [DriverStart];
+  const { driver, rows, memory, changes, cells, promises } = start;
   const link: JoinedDriver['link'] = {
     loop: PROCESS_LOOP,
     cells,
     promises,
+    replica: memory && replicaPort(TableMemory.open(memory), driver, cells),
     write: (bytes, token) => post({ type: 'write', rows: bytes, token }),
     onCommit: (listener) => port.on('message', listener),
     onLeaseEnd: () => post({ type: 'leaseEnd' }),
@@ -65,5 +76,5 @@ export async function joinServer(port: MessagePort): Promise<JoinedDriver> {
       }
     },
   };
-  return { records: recordsIn(rows), isChecked, link };
+  return { records: recordsIn(rows), changes, link };
 }

@@ -3,10 +3,19 @@ import { hash } from 'node:crypto';
 import type { AnyStateMachine } from 'xstate';
 import { digestOf, type ModuleHash } from '../../../runtime/loader/module-hash.js';
 import { isMachine, kindOf, nodesOf } from '../../../runtime/xstate/internals.js';
-import type { SystemActor, SystemDefinition } from '../define.js';
-import { logicsOf } from '../logics.js';
+import type { SystemActor, SystemDefinition, SystemFamily } from '../define.js';
+import { logicsOf, machinesOf } from '../logics.js';
+import { RESTORED } from '../messaging/messages.js';
 
 const VERSION_DIGITS = 12;
+
+/** Identifies the code that runs a family. */
+export interface FamilyCode {
+  /** The version of the module. */
+  readonly version: string;
+  /** Also covers the options and delays on which the summaries of members depend. */
+  readonly fingerprint: string;
+}
 
 /**
  * Covers the user's files, the versions of the packages that they import, and the structure of the
@@ -16,6 +25,21 @@ const VERSION_DIGITS = 12;
 export function versionOf({ actors, families = {} }: SystemDefinition, code: ModuleHash): string {
   const parts = [digestOf(code), code.packages, structureOf(actors), structureOf(families)];
   return hash('sha256', JSON.stringify(parts)).slice(0, VERSION_DIGITS);
+}
+
+/**
+ * The fingerprint adds the values on which the summaries of members depend, even those from the
+ * environment. It also has the structure, because a thread's restart may load an edited module.
+ */
+export function familyCodeOf(version: string, spec: SystemFamily): FamilyCode {
+  const { machine, keepDeadlines, expireAfterMs, migrate } = spec;
+  const nodes = machinesOf(machine).flatMap((it) => [...nodesOf(it).values()]);
+  const states = nodes.map(({ id, after, transitions }) => {
+    return [id, after.map(({ delay }) => delay), transitions.has(RESTORED)];
+  });
+  const options = [keepDeadlines, String(expireAfterMs), migrate !== undefined];
+  const parts = [version, structureOf({ spec }), states, options];
+  return { version, fingerprint: hash('sha256', JSON.stringify(parts)).slice(0, VERSION_DIGITS) };
 }
 
 function structureOf(specs: Readonly<Record<string, SystemActor>>): string[] {

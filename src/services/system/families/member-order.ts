@@ -1,51 +1,52 @@
-/** The members of a partition, sorted by key, so that a page of `list` needs no scan. */
+/** The keys of a partition's members in sorted order, so that a page of `list` needs no scan. */
 import { firstIndex } from '../../../../actors/kv/key-order.js';
 import type { Address } from '../../../../actors/ports.js';
 import { keyOf } from '../messaging/peers.js';
 
-/** A leaf with more members is split in half. */
+/** A leaf with more keys is split in half. */
 const LEAF_MEMBERS_MAX = 256;
 
-export class MemberOrder<Member extends { readonly name: Address }> {
-  /** Short sorted lists, none of which is empty. A change moves the members of only one list. */
-  readonly #leaves: Member[][] = [];
+export class MemberOrder {
+  /** Short sorted lists, none of which is empty. A change moves the keys of only one list. */
+  readonly #leaves: string[][] = [];
 
-  constructor(members: Iterable<Member>) {
-    for (const member of members) this.add(member);
-  }
-
-  add(member: Member): void {
-    const { leafAt, leaf, end } = this.#find(memberKey(member));
+  add(key: string): void {
+    const { leafAt, leaf, end } = this.#find(key);
+    if (leaf[end - 1] === key) return;
     if (leaf.length === 0) this.#leaves.push(leaf);
-    leaf.splice(end, 0, member);
+    leaf.splice(end, 0, key);
     if (leaf.length <= LEAF_MEMBERS_MAX) return;
     this.#leaves.splice(leafAt + 1, 0, leaf.splice(LEAF_MEMBERS_MAX / 2));
   }
 
-  /** The member must have been added. */
-  delete(member: Member): void {
-    const { leafAt, leaf, end } = this.#find(memberKey(member));
+  delete(key: string): void {
+    const { leafAt, leaf, end } = this.#find(key);
+    if (leaf[end - 1] !== key) return;
     leaf.splice(end - 1, 1);
     if (leaf.length === 0) this.#leaves.splice(leafAt, 1);
   }
 
-  /** Yields the members with a larger key, or all members. The caller must not change them. */
-  *after(key: string | undefined): Generator<Member> {
-    const { leafAt, leaf, end } = this.#find(key);
-    yield* leaf.slice(end);
-    for (const later of this.#leaves.slice(leafAt + 1)) yield* later;
+  /** Yields the larger keys, or all keys. The order may change between two steps. */
+  *after(key: string | undefined): Generator<string> {
+    for (let last = key; ;) {
+      const { leafAt, leaf, end } = this.#find(last);
+      const keys = end < leaf.length ? leaf.slice(end) : this.#leaves[leafAt + 1]?.slice();
+      if (keys === undefined) return;
+      yield* keys;
+      last = keys.at(-1);
+    }
   }
 
-  /** Returns the leaf for a key, and the number of that leaf's members up to the key. */
-  #find(key: string | undefined): { leafAt: number; leaf: Member[]; end: number } {
-    const isLarger = (member: Member): boolean => key === undefined || memberKey(member) > key;
-    const leafAt = Math.max(0, firstIndex(this.#leaves, (it) => isLarger(it[0] as Member)) - 1);
+  /** Returns the leaf for a key, and the number of that leaf's keys up to the key. */
+  #find(key: string | undefined): { leafAt: number; leaf: string[]; end: number } {
+    const isLarger = (other: string): boolean => key === undefined || other > key;
+    const leafAt = Math.max(0, firstIndex(this.#leaves, (it) => isLarger(it[0] as string)) - 1);
     const leaf = this.#leaves[leafAt] ?? [];
     return { leafAt, leaf, end: firstIndex(leaf, isLarger) };
   }
 }
 
 /** Like `keyOf`, but faster for a key without escapes. */
-export function memberKey({ name }: { readonly name: Address }): string {
+export function memberKey(name: Address): string {
   return name.includes('%') ? keyOf(name) : name.slice(name.indexOf('#') + 1);
 }

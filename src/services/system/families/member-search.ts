@@ -7,10 +7,8 @@ import { type MemberCounts, sumOfCounts } from '../../../runtime/trace/samples.j
 import { nodesOf } from '../../../runtime/xstate/internals.js';
 import { leavesOf } from '../../../runtime/xstate/snapshots.js';
 import { MEMBER_STATUSES, type MemberFilter, type MemberStatus } from '../host.js';
-import type { MachineInstance } from '../instance.js';
 import { memberOf } from '../messaging/addresses.js';
 import type { MemberListOptions } from '../options.js';
-import { memberKey } from './member-order.js';
 
 /** Returns undefined for a plain list. Throws `USAGE` for a bad option. */
 export function filterOf(
@@ -56,35 +54,9 @@ function pathsOf(machine: AnyStateMachine): string[] {
   return [...nodesOf(machine).values()].flatMap(({ path }) => pathOf(path) || []);
 }
 
-/** Selects the first `limit` members that match the filter's state and status. */
-export function selectMembers(
-  members: Iterable<MachineInstance>,
-  filter: MemberFilter | undefined,
-): MemberStatus[] {
-  const { state, limit = Infinity } = filter ?? {};
-  const found: MemberStatus[] = [];
-  for (const member of members) {
-    if (found.length >= limit) break;
-    const status = statusOf(member);
-    const snapshot = member.lastSnapshot;
-    if (filter?.status !== undefined && status !== filter.status) continue;
-    // As in `count`, a failed member is in no state, unless the caller asks for failed members.
-    const isInNoState = status === 'failed' && filter?.status === undefined;
-    if (state !== undefined && (isInNoState || !snapshot?.matches(state))) continue;
-    const key = memberKey(member);
-    found.push(filter === undefined ? { key, status } : { key, status, state: snapshot?.value });
-  }
-  return found;
-}
-
 /** Sorts the members by key, in place, and returns the first ones. */
 export function firstMembers(members: MemberStatus[], limit = Infinity): MemberStatus[] {
   return members.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
-}
-
-function statusOf({ stage, lastSnapshot }: MachineInstance): MemberStatus['status'] {
-  if (stage.name === 'failed' || stage.name === 'incompatible') return stage.name;
-  return lastSnapshot?.status === 'done' ? 'done' : 'active';
 }
 
 /** Adds up the partitions. A state without members has the count 0. */

@@ -1,19 +1,22 @@
 /**
  * Runs the members of a family whose keys hash to one partition. To the router, the log and the
  * supervisor, the partition is a single actor. It supervises its members itself.
+ *
+ * A member is either loaded, or idle (`idle-members.ts`). `docs/inside/actors.md` explains why an
+ * idle member loses no state and no timer.
  */
 
-import { createMachine, initialTransition } from 'xstate';
+import { type AnyMachineSnapshot, createMachine, initialTransition } from 'xstate';
 import type { StepListener } from '../../../../actors/define-actor.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
+import { assert } from '../../../../machines/assert.js';
 import type { ActorBinding, PortContext } from '../../../runtime/host/binding.js';
 import type { Supervisor } from '../../../runtime/host/supervision.js';
 import { ConclaveError, type ErrorCode, messageOf } from '../../../runtime/support/errors.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import type { SystemFamily } from '../define.js';
-import type { Misfit } from '../deploys/migration.js';
-import { incompatibleError, type LoadedState } from '../deploys/state-loader.js';
+import { incompatibleError } from '../deploys/state-loader.js';
 import { type DriverParts, driverBinding, MachineDriver } from '../driver.js';
 import type {
   InstanceReport,
@@ -22,26 +25,28 @@ import type {
   MemberStatus,
   PartitionHost,
 } from '../host.js';
-import { CREATION, MachineInstance, type StepFailure } from '../instance.js';
-import { KEY_LENGTH_MAX, memberAddress, memberOf } from '../messaging/addresses.js';
+import { CREATION, type MachineInstance, type StepFailure } from '../instance.js';
+import { KEY_LENGTH_MAX, memberAddress, memberOf, ownerOf } from '../messaging/addresses.js';
 import { MEMBER_EXISTS } from '../messaging/creation.js';
 import type { Delivery } from '../messaging/delivery.js';
 import { DELAYED } from '../messaging/frames.js';
 import type { Rejection } from '../messaging/messages.js';
 import { withSender } from '../messaging/peers.js';
 import { DELAY_MICROS_MAX } from '../stepping/stepper.js';
-import { decodeRecord } from '../storage/records.js';
+import { type ActorState, decodeRecord } from '../storage/records.js';
 import { memberHeaderBytes } from '../storage/rows.js';
 import { repairAdvice } from '../storage/stored-outcomes.js';
-import { MemberOrder } from './member-order.js';
-import { selectMembers } from './member-search.js';
+import { Eviction, Member } from './eviction.js';
+import { IdleMembers } from './idle-members.js';
+import { MemberList } from './member-list.js';
 import { MemberTimers } from './member-timers.js';
 import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
 import { StateCounts } from './state-counts.js';
 import type { StoredMembers } from './stored-members.js';
+import { labelOf, wakeMsOf } from './summaries.js';
 
-/** The default of `membersMax`. That many small members take about 1 GB. */
-const MEMBERS_MAX = 250_000;
+/** The defaults of `membersMax`. 250,000 small members take about 1 GB while they are loaded. */
+const MEMBERS_MAX = { persistent: 10_000_000, volatile: 250_000 };
 /** The log deletes only whole files, so small ones keep it close to the size of the live data. */
 const SEGMENT_SIZES = { firstBytes: 256 * 1024, maxBytes: 8 * 1024 * 1024 };
 /** The partition's timers in the actor loop: for all members, and for the next batch of starts. */
@@ -54,8 +59,6 @@ export const EXPIRY = 'expiry';
 
 /** A member that is still `stored` may have failed before the partition's restart. */
 const RETRIED_STAGES = ['failed', 'backoff', 'stored'];
-
-const UNDECODED = { name: 'stored', state: undefined } as const;
 
 /** The actor loop sees a machine without states, which has this tag. */
 export const FAMILY_TAG = 'conclave.family';
@@ -72,22 +75,30 @@ export function partitionBinding(
 class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   declare readonly spec: SystemFamily;
   readonly #load: (records: Iterable<Uint8Array>) => StoredMembers;
-  #loadMember!: StoredMembers['load'];
-  readonly #members = new Map<Address, MachineInstance>();
-  /** Undefined until the first list with a filter, so that other families do not pay for it. */
-  #order: MemberOrder<MachineInstance> | undefined;
+  #rows!: StoredMembers;
+  /** The loaded members. The row of each persistent one has its `record` and its `summary`. */
+  readonly #members = new Map<Address, Member>();
+  #idle!: IdleMembers;
+  #list!: MemberList;
+  readonly #eviction = new Eviction({
+    evict: (member) => this.#evict(member),
+    evictsEarly: this.host.evictsEarly,
+  });
+  /** A member whose wake time is at most this Unix time restarts. Any other one only resumes. */
+  #startMs = 0;
+  /** See `Summary.birth`. It starts at the time, so that no stored member has the same. */
+  #lastBirth = Math.floor(1000 * this.host.unixMs());
   readonly #counts = new StateCounts();
-  readonly #timers = (this.host.memberTimers ??
-    new MemberTimers()) as MemberTimers<MachineInstance>;
+  readonly #timers = (this.host.memberTimers ?? new MemberTimers()) as MemberTimers<Member>;
   /** A second index of the `EXPIRY` timers, which fire even while the backlog is full. */
-  readonly #expiries = new MemberTimers<MachineInstance>();
+  readonly #expiries = new MemberTimers<Member>();
   readonly #pacer = new Pacer(this);
-  /** The members in the stage `stored`, in the order of their start. */
-  readonly #stored = new Set<MachineInstance>();
+  /** The members that must restart, and then those of a conversion pass, until all are loaded. */
+  #starts: Iterator<Address, void> | undefined;
   /** The lists and counts that wait for those members, because an overdue timer may finish one. */
   readonly #lists: (() => void)[] = [];
   /** Only a member that has thrown has one. */
-  readonly #supervisors = new Map<MachineInstance, Supervisor>();
+  readonly #supervisors = new Map<Address, Supervisor>();
   /** The deadline for which `MEMBER_TIMERS` is set. */
   #alarm: Micros | undefined;
   /** Timers may fire up to this time. It stops advancing at `close`, and at a full backlog. */
@@ -102,20 +113,29 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.#load = load;
   }
 
-  start(records: Iterable<Uint8Array>): void {
-    const { log, states, load } = this.#load(records);
-    this.#loadMember = load;
+  start(records: Iterable<Uint8Array>, now: Micros): void {
+    const { host, spec } = this;
+    this.now = now;
+    this.#rows = this.#load(records);
+    const { log, labels } = this.#rows;
+    const family = ownerOf(this.context.name);
     this.open(log);
-    for (const [name, record] of log.records()) {
-      const member = new MachineInstance(name, this, record);
-      this.#members.set(name, member);
-      this.#stored.add(member);
-      const loaded = states.get(name);
-      if (loaded === undefined) member.stop(UNDECODED);
-      else this.#restore(member, loaded);
-    }
-    if (this.host.onDeployed) this.outbox.whenStored(this.host.onDeployed);
-    this.host.open(this.#members.size, this, this.#members.keys());
+    this.#startMs = host.keepsMembersLoaded ? Infinity : host.unixMs();
+    this.#idle = new IdleMembers({
+      log,
+      labels,
+      startMs: this.#startMs,
+      isLoaded: (name) => this.#members.has(name),
+      unixMs: () => host.unixMs(),
+      now: () => this.stepTime(),
+    });
+    const stored = spec.persist ? log : undefined;
+    this.#list = new MemberList({ family, loaded: this.#members, log: stored });
+    if (log.hasChanges) this.outbox.holdBack();
+    if (host.onDeployed) this.outbox.whenStored(host.onDeployed);
+    const restarting = () => log.keys('member', { upTo: this.#startMs });
+    host.open(this.#idle.size, this, { [Symbol.iterator]: restarting });
+    if (this.#idle.size > 0) this.#starts = this.#membersToStart(restarting());
     const [snapshot] = initialTransition(
       createMachine({ id: this.context.name, tags: FAMILY_TAG }),
     );
@@ -123,6 +143,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     Object.assign(snapshot, { machine: this.spec.machine });
     this.onStep(undefined, { type: 'boot' }, snapshot, []);
     this.#startStoredSoon();
+    this.write();
   }
 
   read(name: Address, answer: Parameters<MemberQueries['read']>[1]): void {
@@ -141,9 +162,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   retry(name: Address, answer: (report: InstanceReport | undefined) => void): void {
     this.post('retry', '', () => {
-      const member = this.#members.get(name);
+      const member = this.#find(name);
       if (member !== undefined && RETRIED_STAGES.includes(member.stage.name)) {
-        this.#supervisors.delete(member);
+        this.#supervisors.delete(name);
         this.#start(member, { isRetry: true });
       }
       if (this.links === undefined) this.#report(name, answer);
@@ -152,41 +173,47 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   list(answer: (members: readonly MemberStatus[]) => void, filter?: MemberFilter): void {
-    this.#survey(() => selectMembers(this.#candidates(filter), filter), answer);
+    this.#afterStarts(() => this.#select(this.#list.select(filter), answer));
   }
 
   readCounts(answer: (counts: MemberCounts) => void): void {
-    this.#survey(() => this.count(), answer);
+    this.#afterStarts(() => {
+      const counts = this.count();
+      this.outbox.whenStored(() => answer(counts));
+    });
   }
 
   count(): MemberCounts {
-    return this.#counts.read(this.#members.size);
+    return this.#counts.read(this.#members.size + this.#idle.size, this.#idle.labels);
   }
 
-  observe(member: MachineInstance, ...step: Parameters<StepListener>): void {
+  observe(member: Member, ...step: Parameters<StepListener>): void {
     this.#counts.update(member);
     this.host.observe?.(member.name, ...step);
     const micros = member.stage.stepper ? this.#microsToExpiry(member.finishedMs) : Infinity;
-    if (micros < DELAY_MICROS_MAX && this.deadlineOf(member, EXPIRY) === undefined) {
-      this.setTimer(member, EXPIRY, micros);
-      if (this.links) this.#expiries.set(member, EXPIRY, this.deadlineOf(member, EXPIRY) as Micros);
-    }
+    this.#setExpiry(member, Math.max(1, micros));
   }
 
-  store({ name, record }: MachineInstance): void {
-    this.log.set(name, record);
+  store(member: Member): void {
+    const { name, record, birth, finishedMs, stage } = member;
+    assert(stage.stepper !== undefined && record !== undefined, 'only a step changes a record');
+    const { state } = stage.stepper;
+    state.finishedMs = finishedMs;
+    const summary = { wakeMs: wakeMsOf(this.spec, state), birth, label: labelOf(state.snapshot) };
+    member.summary = this.#rows.store(name, record, summary);
+    this.#eviction.onWrite(member);
   }
 
   headerBytes({ name }: MachineInstance): number {
     return memberHeaderBytes(name);
   }
 
-  setTimer(member: MachineInstance, name: string, micros: Micros): void {
+  setTimer(member: Member, name: string, micros: Micros): void {
     // At least 1 µs, so that a timer that resets itself cannot make a turn run forever.
     this.#timers.set(member, name, this.stepTime() + Math.max(1, micros));
   }
 
-  cancelTimer(member: MachineInstance, name: string): void {
+  cancelTimer(member: Member, name: string): void {
     this.#timers.cancel(member, name);
   }
 
@@ -194,7 +221,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     return this.#backoffMs(member, error) !== undefined;
   }
 
-  crashed(member: MachineInstance, stepFailure: StepFailure): void {
+  crashed(member: Member, stepFailure: StepFailure): void {
     const { name } = member;
     const { error, isFinal } = stepFailure;
     const backoffMs = isFinal ? undefined : this.#backoffMs(member, error);
@@ -213,12 +240,17 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.outbox.whenStored(() => this.host.publishFailure(name, failure));
   }
 
-  protected deadlineOf(member: MachineInstance, timer: string): Micros | undefined {
+  protected deadlineOf(member: Member, timer: string): Micros | undefined {
     return this.#timers.deadlineOf(member, timer);
   }
 
   protected exists(member: Address): boolean {
-    return this.#members.has(member);
+    return this.#members.has(member) || this.log.member(member) !== undefined;
+  }
+
+  protected override memoryError(receiver: Address): ConclaveError | undefined {
+    const isCrowded = this.#eviction.isCrowded && !this.#members.has(receiver);
+    return super.memoryError(receiver) ?? (isCrowded ? this.host.memory?.heapError() : undefined);
   }
 
   protected deliver(delivery: Delivery): Rejection | undefined {
@@ -228,7 +260,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
     const existing = this.#current(delivery.to);
     const member = existing ?? this.#create(delivery);
-    if (!(member instanceof MachineInstance)) return member;
+    if (!(member instanceof Member)) return member;
     if (delivery.kind === 'create') return existing && MEMBER_EXISTS;
     // A message ends a backoff early, so that the partition needs no mailbox for each member.
     if (member.stage.name === 'backoff') this.#start(member);
@@ -250,22 +282,31 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       this.#startStoredSoon();
       return;
     }
-    if (this.backpressure.holdsTimer(name, this.#timers.next() ?? 0)) {
+    const idle = this.#idle;
+    idle.sweep(this.now);
+    const dueAt = Math.min(this.#timers.next() ?? Infinity, idle.nextWakeUp);
+    if (this.backpressure.holdsTimer(name, dueAt === Infinity ? 0 : dueAt)) {
       this.#endBackoffs();
       this.#pacer.run('timers', this.now, () => {
+        const expired = idle.takeExpired(this.now);
+        if (expired !== undefined) this.#wake(expired);
         const timer = this.#expiries.takeDue(this.now);
         if (timer !== undefined) this.#remove(timer.member.name);
-        return timer !== undefined;
+        return (timer ?? expired) !== undefined;
       });
       return;
     }
     this.#alarm = undefined;
     this.#timersUpTo = Math.min(this.now, this.backpressure.timersUpTo);
     this.#pacer.run('timers', this.now, () => {
+      if (this.links?.isFull) return false;
       const upTo = Math.min(this.now, this.backpressure.timersUpTo);
-      const timer = this.links?.isFull ? undefined : this.#timers.takeDue(upTo);
+      // An idle member joins the loaded ones just before its timer is the earliest.
+      const woken = idle.takeDue(Math.min(upTo, (this.#timers.next() ?? Infinity) - 1));
+      if (woken !== undefined) this.#wake(woken);
+      const timer = this.#timers.takeDue(Math.min(upTo, idle.nextWakeUp));
       if (timer !== undefined) this.#fire(timer.member, timer.name);
-      return timer !== undefined;
+      return (timer ?? woken) !== undefined;
     });
   }
 
@@ -276,8 +317,15 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   protected override write(): void {
     const { timers } = this.ports;
+    if (this.#starts === undefined && this.#rows.checkClock()) {
+      this.outbox.holdBack();
+      this.#starts = this.#membersToStart([]);
+      this.#startStoredSoon();
+    }
     super.write();
-    const next = this.#pacer.timeOf(this.#timers.next());
+    this.#eviction.run();
+    const dueAt = Math.min(this.#timers.next() ?? Infinity, this.#idle.nextAt);
+    const next = this.#pacer.timeOf(dueAt === Infinity ? undefined : dueAt);
     if (next === this.#alarm) return;
     this.#alarm = next;
     if (next === undefined) timers.cancel(MEMBER_TIMERS);
@@ -295,35 +343,102 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     });
   }
 
-  /** Decodes a member whose record the start has only read. */
-  #decode(member: MachineInstance): void {
-    if (member.stage !== UNDECODED) return;
-    this.#restore(member, this.#loadMember(member.name, member.record as Uint8Array));
+  /** Returns the member, and loads it if it is idle. A member that must restart is `stored`. */
+  #find(name: Address): Member | undefined {
+    const known = this.#members.get(name);
+    const stored = known === undefined ? this.#idle.take(name) : undefined;
+    if (stored === undefined) return known;
+    const converted = this.#rows.convert(stored);
+    const [, record, summary] = converted.row;
+    const member = new Member(name, this, record);
+    member.summary = summary;
+    member.birth = summary?.birth ?? 0;
+    if (this.log.hasChanges) this.outbox.holdBack();
+    this.#add(member);
+    if ('misfit' in converted) member.stop({ name: 'incompatible', misfit: converted.misfit });
+    else if (summary && summary.wakeMs > this.#startMs) this.#resume(member, converted.state);
+    else member.stop({ name: 'stored', state: converted.state });
+    this.#counts.update(member);
+    return member;
   }
 
-  #restore(member: MachineInstance, loaded: LoadedState | Misfit): void {
-    if ('problem' in loaded) {
-      member.stop({ name: 'incompatible', misfit: loaded });
-      this.#stored.delete(member);
-      return;
+  #add(member: Member): void {
+    this.#members.set(member.name, member);
+    if (this.spec.persist) this.#eviction.add(member);
+  }
+
+  /** Gives the timers their deadlines from before the eviction, even if those have passed. */
+  #resume(member: Member, state: ActorState): void {
+    const timers = member.resume(state);
+    const now = this.stepTime();
+    const nowMs = this.host.unixMs();
+    for (const [name, { dueMs }] of timers) {
+      this.#timers.set(member, name, now + Math.round(1000 * ((dueMs as number) - nowMs)));
     }
-    member.stop({ name: 'stored', state: loaded.state });
+    this.#setExpiry(member, this.#microsToExpiry(member.finishedMs));
+    this.links?.held.release(member.name);
+  }
+
+  /** Loads a member whose time has come. */
+  #wake(name: Address): void {
+    const member = this.#find(name);
+    if (member?.stage.name === 'stored') this.#start(member);
+  }
+
+  /** Returns false if the member must stay loaded. All changes of this turn must be written. */
+  #evict(member: Member): boolean {
+    const { name, summary, birth, stage } = member;
+    if (stage.name !== 'running' || summary === undefined) return false;
+    if (summary.wakeMs <= Math.max(this.#startMs, this.host.unixMs())) return false;
+    const load = (): Member | undefined => {
+      return this.#birthOf(name) === birth ? this.#current(name) : undefined;
+    };
+    const snapshot = () => (this.#birthOf(name) === birth ? this.#snapshotOf(name) : undefined);
+    member.stop({ name: 'evicted', last: stage.stepper, load, snapshot });
+    this.#drop(member);
+    this.#idle.add(name, summary);
+    return true;
+  }
+
+  #birthOf(name: Address): number | undefined {
+    return this.#members.get(name)?.birth ?? this.log.get(name)?.[2]?.birth;
+  }
+
+  /** The snapshot of a member that exists, and that has run since the partition's start. */
+  #snapshotOf(name: Address): AnyMachineSnapshot | undefined {
+    const member = this.#members.get(name);
+    if (member !== undefined) return member.lastSnapshot;
+    return decodeRecord(this.log.get(name)?.[1] as Uint8Array, this.spec.machine).snapshot;
+  }
+
+  /** Forgets a loaded member that has stopped. */
+  #drop(member: Member): void {
+    this.#timers.cancel(member, RESTART);
+    this.#timers.cancel(member, EXPIRY);
+    this.#expiries.cancel(member, EXPIRY);
+    this.#members.delete(member.name);
+    this.#eviction.onDrop(member);
     this.#counts.update(member);
-    if (loaded.record === undefined) return;
-    member.record = loaded.record;
+  }
+
+  *#membersToStart(restarting: Iterable<Address>): Generator<Address, void> {
+    yield* [...(this.links?.held.members() ?? [])];
+    yield* restarting;
+    if (this.#rows.pass === undefined) return;
+    yield* this.log.keys('member');
     this.outbox.holdBack();
-    this.store(member);
+    this.#rows.endPass();
   }
 
   #startStoredSoon(): void {
     this.#answerLists();
-    if (this.#stored.size === 0 || this.host.isClosing()) return;
+    if (this.#starts === undefined || this.host.isClosing()) return;
     this.post('start', '', () => {
-      const members = this.#stored.values();
       this.#pacer.run('starts', this.now, () => {
-        const { done, value } = members.next();
-        if (!done) this.#start(value);
-        return !done;
+        const { value: name } = this.#starts?.next() ?? {};
+        if (name === undefined) this.#starts = undefined;
+        else this.#wake(name);
+        return this.#starts !== undefined;
       });
       if (this.#pacer.isCongested) this.ports.timers.set(START_TIMER, CONGESTION_POLL_MICROS);
       else this.outbox.whenStored(() => this.#startStoredSoon());
@@ -331,26 +446,32 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   #answerLists(): void {
-    if (this.#lists.length === 0 || (this.#stored.size > 0 && !this.host.isClosing())) return;
-    for (const member of this.#stored) this.#decode(member);
+    if (this.#lists.length === 0) return;
+    if (this.#starts !== undefined) {
+      // The next server finishes a conversion pass, and answers the lists.
+      if (!this.host.isClosing() || this.#rows.pass !== undefined) return;
+      // The members that have no label show their states once they are loaded.
+      for (const name of this.log.keys('member', { upTo: 0 })) this.#find(name);
+    }
     for (const answer of this.#lists.splice(0)) answer();
   }
 
-  /** Reads all members once they have started, and answers once the result is on disk. */
-  #survey<T>(read: () => T, answer: (result: T) => void): void {
+  /** Calls `read` once the members that were due at the start have started. */
+  #afterStarts(read: () => void): void {
     this.post('list', '', () => {
-      this.#lists.push(() => {
-        const result = read();
-        this.outbox.whenStored(() => answer(result));
-      });
+      this.#lists.push(read);
       this.#answerLists();
     });
   }
 
-  #candidates(filter: MemberFilter | undefined): Iterable<MachineInstance> {
-    if (filter === undefined) return this.#members.values();
-    this.#order ??= new MemberOrder(this.#members.values());
-    return this.#order.after(filter.after);
+  /** Takes the steps of a list in as many turns as they need, and answers once all is on disk. */
+  #select(steps: Iterator<void, MemberStatus[]>, answer: (members: MemberStatus[]) => void): void {
+    const isTurnOver = this.turnLimit();
+    let step = steps.next();
+    while (!step.done && !isTurnOver()) step = steps.next();
+    const { value: members } = step;
+    if (members) this.outbox.whenStored(() => answer(members));
+    else this.post('list', '', () => this.#select(steps, answer));
   }
 
   #report(name: Address, answer: (report: InstanceReport | undefined) => void): void {
@@ -363,14 +484,16 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   /** Returns the member as it is after its overdue timers, which may remove it. */
-  #current(name: Address): MachineInstance | undefined {
-    const member = this.#members.get(name);
-    if (member !== undefined) this.#catchUp(member);
-    return member?.stage.name === 'stopped' ? undefined : member;
+  #current(name: Address): Member | undefined {
+    const member = this.#find(name);
+    if (member === undefined) return undefined;
+    member.isUsed = true;
+    this.#catchUp(member);
+    return member.stage.name === 'stopped' ? undefined : member;
   }
 
   /** Starts the member and fires its overdue timers, ahead of the pacer's batches. */
-  #catchUp(member: MachineInstance): void {
+  #catchUp(member: Member): void {
     if (member.stage.name === 'stored') this.#start(member);
     // On a thread, a timer can be late. The simulator tries both orders instead.
     if (this.host.now === undefined || (this.#timers.next() ?? Infinity) > this.now) return;
@@ -386,10 +509,17 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
   }
 
-  #fire(member: MachineInstance, timer: string): void {
+  #fire(member: Member, timer: string): void {
     if (timer === RESTART) this.#start(member);
     else if (timer === EXPIRY) this.#remove(member.name);
     else member.fireTimer(timer);
+  }
+
+  #setExpiry(member: Member, micros: Micros): void {
+    if (micros >= DELAY_MICROS_MAX || this.deadlineOf(member, EXPIRY) !== undefined) return;
+    const deadline = this.stepTime() + micros;
+    this.#timers.set(member, EXPIRY, deadline);
+    if (this.links) this.#expiries.set(member, EXPIRY, deadline);
   }
 
   /** Infinity unless the member has finished, and will expire. */
@@ -401,10 +531,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   /** Starts a member that is stored, or has crashed. */
-  #start(member: MachineInstance, start = { isRetry: false }): void {
-    this.#decode(member);
+  #start(member: Member, start = { isRetry: false }): void {
     const { record, stage } = member;
-    if (stage.name === 'incompatible') return;
     const stored =
       stage.name === 'stored' ? stage.state : record && decodeRecord(record, this.spec.machine);
     // A start publishes the snapshot, so a reader would see an expired member once more.
@@ -412,7 +540,6 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       this.#remove(member.name);
       return;
     }
-    this.#stored.delete(member);
     this.#timers.cancel(member, RESTART);
     const failure = member.start(stored);
     if (failure === undefined) member.recover(start);
@@ -429,9 +556,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
   }
 
-  #create(delivery: Delivery): MachineInstance | Rejection {
+  #create(delivery: Delivery): Member | Rejection {
     const { to: name, event, mayCreate, input, caller, linkFlags } = delivery;
-    const { membersMax = MEMBERS_MAX } = this.spec;
+    const { membersMax = MEMBERS_MAX[this.spec.persist ? 'persistent' : 'volatile'] } = this.spec;
     const absent = (code: ErrorCode, problem: string): Rejection => {
       return { reason: 'absent', error: new ConclaveError(code, problem) };
     };
@@ -442,15 +569,19 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       const rule = ', and only a call or a message to member(family, key) creates a member';
       return absent('NOT_FOUND', `'${name}' does not exist${caller === undefined ? rule : ''}`);
     }
+    // A call was refused earlier, with the reason `full`.
+    const full = caller === undefined ? this.memoryError(name) : undefined;
+    if (full !== undefined) return { reason: 'absent', error: full };
     if (!this.host.addMember(membersMax)) {
       const problem = `cannot create '${name}', because its family has ${membersMax} members`;
       return absent('LIMIT', `${problem}; remove finished members, or raise membersMax`);
     }
-    const member = new MachineInstance(name, this);
+    const member = new Member(name, this);
+    member.birth = ++this.#lastBirth;
     const cause = member.start(undefined, CREATION, input)?.error;
     if (cause === undefined) {
-      this.#members.set(name, member);
-      this.#order?.add(member);
+      this.#add(member);
+      this.#list.onCreation(name);
       return member;
     }
     this.host.removeMember();
@@ -476,16 +607,12 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   #remove(name: Address): void {
     const member = this.#members.get(name);
-    if (member === undefined) return;
-    member.stop();
-    this.#timers.cancel(member, RESTART);
-    this.#timers.cancel(member, EXPIRY);
-    this.#expiries.cancel(member, EXPIRY);
-    this.#members.delete(name);
-    this.#order?.delete(member);
-    this.#counts.update(member);
-    this.#stored.delete(member);
-    this.#supervisors.delete(member);
+    if (member !== undefined) {
+      member.stop();
+      this.#drop(member);
+    } else if (this.#idle.take(name) === undefined) return;
+    this.#list.onRemoval(name);
+    this.#supervisors.delete(name);
     this.host.removeMember();
     if (this.spec.persist) {
       this.outbox.holdBack();
@@ -499,8 +626,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     });
   }
 
-  #backoffMs(member: MachineInstance, error: Error): number | undefined {
-    const supervisor = getOrAdd(this.#supervisors, member, () => this.host.newSupervisor());
+  #backoffMs({ name }: MachineInstance, error: Error): number | undefined {
+    const supervisor = getOrAdd(this.#supervisors, name, () => this.host.newSupervisor());
     return supervisor.onDeath(this.host.monotonicMs(), error);
   }
 }

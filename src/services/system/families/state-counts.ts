@@ -1,9 +1,11 @@
 /** Keeps the number of a partition's members in each state, so that a count reads no member. */
 import type { AnyStateNode } from 'xstate';
-import { pathOf } from '../../../runtime/chart-model/paths.js';
+import { activePaths, pathOf } from '../../../runtime/chart-model/paths.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import { activeStatesOf } from '../../../runtime/xstate/snapshots.js';
 import type { MachineInstance } from '../instance.js';
+import { addToCount } from './stored-members.js';
+import { valueOfLabel } from './summaries.js';
 
 type Counted = NonNullable<MachineInstance['countedIn']>;
 
@@ -12,7 +14,7 @@ const FAILED: Counted = ['failed'];
 export class StateCounts {
   readonly #counts = new Map<AnyStateNode | 'failed', number>();
 
-  /** Call this after each step of a member, and after its load, its crash and its removal. */
+  /** Call this after each step of a member, and after its load, crash, eviction and removal. */
   update(member: MachineInstance): void {
     const states = statesOf(member);
     if (states === member.countedIn) return;
@@ -21,10 +23,16 @@ export class StateCounts {
     member.countedIn = states;
   }
 
-  read(total: number): MemberCounts {
-    const states = [...this.#counts].flatMap(([state, count]) => {
-      return state === 'failed' || count === 0 ? [] : [[pathOf(state.path), count] as const];
-    });
+  /** Adds the idle members, which have the given counts by their labels. */
+  read(total: number, idle: ReadonlyMap<string, number>): MemberCounts {
+    const states = new Map<string, number>();
+    for (const [state, count] of this.#counts) {
+      if (state !== 'failed') addToCount(states, pathOf(state.path), count);
+    }
+    for (const [label, count] of idle) {
+      if (label === '') continue;
+      for (const path of ['', ...activePaths(valueOfLabel(label))]) addToCount(states, path, count);
+    }
     return { total, failed: this.#counts.get('failed') ?? 0, states: Object.fromEntries(states) };
   }
 
@@ -36,5 +44,6 @@ export class StateCounts {
 
 function statesOf({ stage, lastSnapshot }: MachineInstance): Counted | undefined {
   if (stage.name === 'failed') return FAILED;
-  return stage.name === 'stopped' ? undefined : lastSnapshot && activeStatesOf(lastSnapshot);
+  if (stage.name === 'stopped' || stage.name === 'evicted') return undefined;
+  return lastSnapshot && activeStatesOf(lastSnapshot);
 }

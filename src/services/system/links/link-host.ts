@@ -17,7 +17,7 @@ export const SYSTEM_CELLS = {
   backlog: 0,
   /** The time at which a poison guard has taken the mutex, or 0. */
   mutex: 1,
-  /** Half of a cluster's `maxMemory` in bytes, which limits the backlog. 0 on a single server. */
+  /** Half of `maxMemory` in bytes, which limits the backlog. 0 on a single server without it. */
   backlogShare: 2,
   length: 3,
 } as const;

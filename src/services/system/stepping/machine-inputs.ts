@@ -5,11 +5,11 @@
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import { namesEvent } from '../../../runtime/xstate/snapshots.js';
-import { addressed, childTableOf, START_CHILDREN } from '../child-table.js';
+import { addressed, type Child, childTableOf, START_CHILDREN } from '../child-table.js';
 import type { SystemActor } from '../define.js';
 import { RESTORED } from '../messaging/messages.js';
 import { withSender } from '../messaging/peers.js';
-import type { Outcome } from '../storage/records.js';
+import type { ActorState, Outcome } from '../storage/records.js';
 import { type Invoke, keepsDeadlines, type Timer } from '../storage/records.js';
 import type { MachineStepper, StepperHost } from './stepper.js';
 
@@ -32,10 +32,9 @@ export function* restartInputs(
   if (snapshot.status === 'active' && namesEvent(snapshot, RESTORED)) {
     yield { event: { type: RESTORED } };
   }
-  for (const { ref, kind } of table?.byNumber.values() ?? []) {
+  for (const { ref } of table?.byNumber.values() ?? []) {
     const child = childTableOf(stepper.snapshot)?.byNumber.get(ref.$child);
-    if (kind !== 'machine' || child?.phase !== 'running' || child.ref.id !== ref.id) continue;
-    if (namesEvent(child.snapshot as AnyMachineSnapshot, RESTORED)) {
+    if (child?.ref.id === ref.id && childHandlesRestart(child)) {
       yield { event: addressed({ to: ref, event: { type: RESTORED } }) };
     }
   }
@@ -47,6 +46,18 @@ export function* restartInputs(
     .filter(({ dueMs }) => dueMs <= nowMs)
     .sort((a, b) => a.dueMs - b.dueMs);
   for (const { name } of overdue) if (stepper.timers.has(name)) yield { timer: name };
+}
+
+/** Whether `restartInputs` would yield anything but overdue timers. */
+export function handlesRestart({ snapshot, timers }: ActorState): boolean {
+  if (timers.some((it) => it.event.type === START_CHILDREN)) return true;
+  if (snapshot.status === 'active' && namesEvent(snapshot, RESTORED)) return true;
+  return childTableOf(snapshot)?.byNumber.values().some(childHandlesRestart) === true;
+}
+
+function childHandlesRestart({ kind, phase, snapshot }: Child): boolean {
+  const isRunning = kind === 'machine' && phase === 'running';
+  return isRunning && namesEvent(snapshot as AnyMachineSnapshot, RESTORED);
 }
 
 /** Returns the event for the machine `self`. Undefined means that `sendDelayed` must send it. */

@@ -101,6 +101,8 @@ export interface StepperOptions {
   readonly name: Address;
   readonly spec: SystemActor;
   readonly host: StepperHost;
+  /** Once the member was evicted, returns its present snapshot, for a `self` that code has kept. */
+  laterSnapshot?(): AnyMachineSnapshot | undefined;
   /** Receives an event that is sent between the steps: to `self`, an invoke or a child. */
   sendLate(event: AnyEventObject, to?: Invoke | ChildRef): void;
 }

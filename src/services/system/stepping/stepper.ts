@@ -584,7 +584,7 @@ export class MachineStepper {
       id: name,
       sessionId: name,
       system,
-      getSnapshot: () => this.snapshot,
+      getSnapshot: () => this.#options.laterSnapshot?.() ?? this.snapshot,
       send: (event: AnyEventObject): void => {
         if (this.work.effects === undefined) this.#options.sendLate(event);
         else if (this.#tree !== undefined) this.#tree.sendToSelf(event);

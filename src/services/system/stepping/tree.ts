@@ -85,6 +85,8 @@ export interface TreeHost extends Pick<ScopeParts, 'system' | 'logger'> {
   };
   /** Receives an event that is sent to a child between the steps. */
   sendLate(event: AnyEventObject, to: ChildRef): void;
+  /** See `StepperOptions.laterSnapshot`. */
+  laterSnapshot?(): AnyMachineSnapshot | undefined;
   readonly self: Peer;
   readonly work: PendingWork;
   snapshot(): AnyMachineSnapshot;
@@ -267,7 +269,7 @@ export class Tree {
       system,
       systemId,
       src: src ?? logic,
-      getSnapshot: () => current()?.snapshot,
+      getSnapshot: () => (this.#laterChild(ref) ?? current())?.snapshot,
       start: () => current()?.phase === 'new' && this.#start(ref.$child),
       send: (event: AnyEventObject): void => {
         if (this.#isOpen) this.#send(this.#numberOf(ref) as number, event);
@@ -290,6 +292,12 @@ export class Tree {
     else if (type === 'xstate.stopChild') this.#stopChild(scope, action);
     else if (DEFERRED_ACTIONS.has(type)) scope.deferred.push(() => this.#perform(scope, action));
     else this.#host.perform(action, ownerOf(scope));
+  }
+
+  /** Once the member was evicted, a reference that code has kept reads its child there. */
+  #laterChild(ref: ChildRef): Child | undefined {
+    const child = childTableOf(this.#host.laterSnapshot?.())?.byNumber.get(ref.$child);
+    return child?.ref.id === ref.id && child.ref.$key === ref.$key ? child : undefined;
   }
 
   /** XState would send the event to `self`, so a misspelled name would lose the message. */

@@ -35,6 +35,7 @@ export class BackupCapture {
 
   /** Answers `next` with a batch, unless an earlier incarnation has made the capture. */
   take(step: BackupStep, actor: ActorQueries): RecordBatch | undefined {
+    if (step === 'capture' || step === 'end') this.#records?.return?.();
     if (step === 'capture') this.#records = actor.capture();
     else if (step === 'next') return this.#records && nextBatch(this.#records);
     else if (step !== 'ping') actor.release();

@@ -9,7 +9,7 @@ import type { Failure } from '../../../runtime/host/failure.js';
 import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
 import type { LinkMessage } from '../messaging/frames.js';
 import { LOSSLESS } from '../messaging/messages.js';
-import { LINK_KEY, type Row, type RowKey } from './rows.js';
+import { IDEMPOTENCY_KEY, LINK_KEY, type Row, type RowKey } from './rows.js';
 
 export const ROW = {
   /** A packet of `frames.ts` that has no acknowledgment. The number is its first message's. */
@@ -27,7 +27,9 @@ export const ROW = {
   /** The numbers of calls and their replies; see `calls/call-log.ts`. */
   calls: 'c',
   /** A key of `calls/idempotency-keys.ts`, whose token is the name. */
-  key: 'k',
+  key: IDEMPOTENCY_KEY,
+  /** The `StoredCode` of `families/stored-members.ts`. It has no name. From cluster version 8. */
+  code: 'v',
 } as const;
 
 type RowKind = (typeof ROW)[keyof typeof ROW];
@@ -72,7 +74,7 @@ export function rowsOf(kind: RowKind, rows: Iterable<Row>): LinkRow[] {
 
 /** Whether a key has the form of `rowKey`. */
 export function isRowOfLinks(key: RowKey): boolean {
-  return /^ [>=<?!~ck]\d+ /.test(key);
+  return /^ [>=<?!~ckv]\d+ /.test(key);
 }
 
 /** Whether the row has messages, whose loss the user would notice. */

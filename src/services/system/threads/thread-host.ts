@@ -29,6 +29,7 @@ import type { FeedCounters } from './feed.js';
 import type { InvokeCrashes } from './invoke-crashes.js';
 import { linkTracerOf } from './link-tracer.js';
 import type { MailboxLoads } from './mailbox-loads.js';
+import { MemoryGuard, type PackedMemory } from './memory-guard.js';
 import { Reporter } from './reporter.js';
 import { startInvoke } from './thread-invokes.js';
 import type { UnhandledRejections } from './unhandled-rejections.js';
@@ -42,6 +43,8 @@ export interface ThreadInput {
   readonly module: string;
   /** The entries of `compiledFiles` as JSON, in shared memory because every tenant gets them. */
   readonly compiled: Uint8Array;
+  /** See `deploys/version.ts`. It is empty for a system without a data directory. */
+  readonly version: string;
   /** In a cluster, a server keeps running the code with which it started. */
   readonly pinned?: PinnedCode | undefined;
   readonly redirectsOutput: boolean;
@@ -60,6 +63,7 @@ export interface ThreadInput {
   readonly links: LinkMemory;
   /** The memory of the system's `CallerTable`. */
   readonly callers: Float64Array;
+  readonly memory: PackedMemory | undefined;
   /** See `fatal-work.ts`. */
   readonly workMarks: Float64Array;
   /** For each invoke of the machine, 1 once any thread has reported that it dropped an event. */
@@ -86,6 +90,7 @@ export type HostInput = Omit<
   ThreadInput,
   | 'module'
   | 'compiled'
+  | 'version'
   | 'redirectsOutput'
   | 'server'
   | 'skipsIncompatible'
@@ -235,11 +240,12 @@ function isFirstReport(reported: Int32Array, at: number): boolean {
   return at < reported.length && Atomics.exchange(reported, at, 1) === 0;
 }
 
-function sharedMemoryOf({
-  callers,
-  workMarks,
-}: HostInput): Pick<MachineHost, 'callers' | 'workMarks'> {
-  return { callers: new CallerTable(callers, () => processClock.now() / 1000), workMarks };
+function sharedMemoryOf(input: HostInput): Pick<MachineHost, 'callers' | 'memory' | 'workMarks'> {
+  return {
+    callers: new CallerTable(input.callers, () => processClock.now() / 1000),
+    memory: new MemoryGuard(input.memory),
+    workMarks: input.workMarks,
+  };
 }
 
 function ignoredReporter(

@@ -8,7 +8,7 @@ import { Supervisor } from '../../../runtime/host/supervision.js';
 import type { SystemFamily } from '../../../services/system/define.js';
 import { StateLoader } from '../../../services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../../services/system/families/partition.js';
-import { loadMembers } from '../../../services/system/families/stored-members.js';
+import { StoredMembers } from '../../../services/system/families/stored-members.js';
 import { FATAL_WORK_CELLS } from '../../../services/system/fatal-work.js';
 import type { ActorQueries, MemberQueries, PartitionHost } from '../../../services/system/host.js';
 import { CREATION } from '../../../services/system/instance.js';
@@ -28,6 +28,7 @@ import {
 import type { World } from '../../sim/scenario.js';
 import type { SimPortContext } from '../../sim/sim-ports.js';
 import type { Simulation } from '../../sim/simulation.js';
+import { earlyEviction } from '../../system-sim/families.js';
 import { LINK_BUGS, type LinkBug } from './bugs.js';
 import { LinkChecker } from './checker.js';
 import { WatchedIncarnation } from './incarnation.js';
@@ -42,6 +43,8 @@ interface Slot {
   readonly memory: LinkMemory;
   readonly workMarks: Float64Array;
   members: number;
+  /** The wall clock of the current incarnation. */
+  unixMs(): number;
   /** The member that the driver has just created, until the step of its first note. */
   created?: Address | undefined;
   current?: WatchedIncarnation;
@@ -84,7 +87,12 @@ export class Drivers {
     for (const name of this.all) {
       const own = new Float64Array(OWN_CELLS.length);
       const memory = { system: shared, own, outgoingTo: new Int32Array(this.#local.size) };
-      this.#spawn(name, { memory, workMarks: new Float64Array(FATAL_WORK_CELLS), members: 0 });
+      this.#spawn(name, {
+        memory,
+        workMarks: new Float64Array(FATAL_WORK_CELLS),
+        members: 0,
+        unixMs: () => 0,
+      });
     }
   }
 
@@ -140,12 +148,12 @@ export class Drivers {
     const loader = new StateLoader(spec, {
       isDeploy: false,
       isSameCode: true,
-      unixMs: () => EPOCH_MS,
+      unixMs: () => slot.unixMs(),
     });
     const isActor = this.names.actors.has(name);
     const binding = isActor
       ? machineBinding(spec, hostOf)
-      : partitionBinding(spec, hostOf, (records) => loadMembers(FAMILY, loader, records));
+      : partitionBinding(spec, hostOf, (records) => new StoredMembers(FAMILY, loader, records));
     const { definition } = binding;
     const driver = (ports: ActorPorts, onStep: StepListener) => {
       const observe: StepListener = (...step) => {
@@ -199,6 +207,7 @@ export class Drivers {
       for (const other of this.#slots.values()) other.queries?.onRestart(name);
     }
     const epochMs = EPOCH_MS + random.uniform(0, this.#clockErrorMs);
+    slot.unixMs = () => epochMs + sim.now / 1000;
     return {
       ...SILENT_HOST,
       ...this.#memberCounter(slot),
@@ -214,7 +223,8 @@ export class Drivers {
       },
       workMarks: slot.workMarks,
       monotonicMs: () => sim.now / 1000,
-      unixMs: () => epochMs + sim.now / 1000,
+      unixMs: slot.unixMs,
+      evictsEarly: earlyEviction(context.stream('evictions')),
       now: () => current.now(),
       serve: (queries) => {
         slot.queries = queries;

@@ -1,5 +1,12 @@
 /** The module of the scenario `replicated-system`: accounts that transfer money to each other. */
-import { createMachine, enqueueActions, fromCallback, fromPromise, sendTo } from 'xstate';
+import {
+  type AnyStateMachine,
+  createMachine,
+  enqueueActions,
+  fromCallback,
+  fromPromise,
+  sendTo,
+} from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { memberAddress, threadNames } from '../../../services/system/messaging/addresses.js';
@@ -38,59 +45,76 @@ export interface Statement {
   readonly length: number;
 }
 
-const book = enqueueActions<Account, AccountEvent, undefined>(({ context, event, enqueue }) => {
-  const { type, id, to, amount, delayMs, wantsReply } = event as Transfer;
-  const sign = type === 'transfer' ? 1 : -1;
-  const history = [...context.history, sign * id];
-  const statement = statementOf({ history });
-  enqueue.assign({ balance: context.balance - sign * amount, history });
-  enqueue.emit(statement as never);
-  enqueue.sendTo('feed', statement);
-  if (type === 'credit') return;
-  const options = delayMs > 0 ? { delay: delayMs } : {};
-  enqueue.sendTo(creatingPeer(to), { ...event, type: 'credit' }, options);
-  if (wantsReply) enqueue.sendTo(sender, statement);
-});
+/** With `hasFeed`, each booking also goes to the callback. */
+function booking({ hasFeed }: { hasFeed: boolean }) {
+  return enqueueActions<Account, AccountEvent, undefined>(({ context, event, enqueue }) => {
+    const { type, id, to, amount, delayMs, wantsReply } = event as Transfer;
+    const sign = type === 'transfer' ? 1 : -1;
+    const history = [...context.history, sign * id];
+    const statement = statementOf({ history });
+    enqueue.assign({ balance: context.balance - sign * amount, history });
+    enqueue.emit(statement as never);
+    if (hasFeed) enqueue.sendTo('feed', statement);
+    if (type === 'credit') return;
+    const options = delayMs > 0 ? { delay: delayMs } : {};
+    enqueue.sendTo(creatingPeer(to), { ...event, type: 'credit' }, options);
+    if (wantsReply) enqueue.sendTo(sender, statement);
+  });
+}
 
 /** The host runs the invokes in virtual time, and never calls their functions. */
 const unused = (() => {}) as never;
 
-const machine = createMachine({
-  id: 'account',
-  types: {} as { context: Account; events: AccountEvent },
-  context: NEW_ACCOUNT,
-  invoke: { id: 'feed', src: fromCallback(unused) },
-  initial: 'idle',
-  states: {
-    idle: { on: { transfer: { target: 'auditing', actions: book } } },
-    auditing: {
-      invoke: {
-        id: 'audit',
-        src: fromPromise(unused),
-        input: ({ context }) => statementOf(context),
-        onDone: 'resting',
+function accountMachine({ hasFeed }: { hasFeed: boolean }): AnyStateMachine {
+  const book = booking({ hasFeed });
+  const machine = createMachine({
+    id: 'account',
+    types: {} as { context: Account; events: AccountEvent },
+    context: NEW_ACCOUNT,
+    invoke: hasFeed ? [{ id: 'feed', src: fromCallback(unused) }] : [],
+    initial: 'idle',
+    states: {
+      idle: { on: { transfer: { target: 'auditing', actions: book } } },
+      auditing: {
+        invoke: {
+          id: 'audit',
+          src: fromPromise(unused),
+          input: ({ context }) => statementOf(context),
+          onDone: 'resting',
+        },
+      },
+      resting: { after: { 200: 'idle' } },
+    },
+    on: {
+      transfer: { actions: book },
+      credit: { actions: book },
+      statement: { actions: sendTo(sender, ({ context }) => statementOf(context)) },
+      referral: {
+        actions: sendTo(peer('bank'), ({ event }) => ({
+          type: 'referred',
+          caller: senderOf(event),
+        })),
+      },
+      referred: {
+        actions: sendTo(
+          ({ event }) => peer(event.caller),
+          ({ context }) => statementOf(context),
+        ),
       },
     },
-    resting: { after: { 200: 'idle' } },
-  },
-  on: {
-    transfer: { actions: book },
-    credit: { actions: book },
-    statement: { actions: sendTo(sender, ({ context }) => statementOf(context)) },
-    referral: {
-      actions: sendTo(peer('bank'), ({ event }) => ({ type: 'referred', caller: senderOf(event) })),
-    },
-    referred: {
-      actions: sendTo(
-        ({ event }) => peer(event.caller),
-        ({ context }) => statementOf(context),
-      ),
-    },
-  },
-});
+  });
+  return machine;
+}
 
-export const SPEC = { machine, persist: true };
-export const BANK = { actors: { bank: SPEC }, families: { account: SPEC } } as SystemDefinition;
+/** Only the named actor has a callback, because a member with one would never be idle. */
+export const SPECS = {
+  bank: { machine: accountMachine({ hasFeed: true }), persist: true },
+  account: { machine: accountMachine({ hasFeed: false }), persist: true },
+};
+export const BANK = {
+  actors: { bank: SPECS.bank },
+  families: { account: SPECS.account },
+} as SystemDefinition;
 export const NAMES = threadNames(BANK, '');
 
 export function statementOf({ history }: Pick<Account, 'history'>): Statement {

@@ -5,7 +5,9 @@ import type { DriverLink } from '../../../services/system/cluster/driver-host.js
 import type { StartOutcome } from '../../../services/system/cluster/start-rule.js';
 import { ACCEPTED, type Commit } from '../../../services/system/cluster/table/protocol.js';
 import { SystemTable } from '../../../services/system/cluster/table/table.js';
+import type { TableMemory } from '../../../services/system/cluster/table/table-memory.js';
 import { TENURE_CELLS, type Tenure } from '../../../services/system/cluster/tenure.js';
+import type { StoredMembers } from '../../../services/system/families/stored-members.js';
 import type { CallerTable } from '../../../services/system/messaging/caller-table.js';
 import { ROW, rowsOf } from '../../../services/system/storage/link-rows.js';
 import { decodeRow } from '../../../services/system/storage/rows.js';
@@ -19,6 +21,9 @@ export interface ClusterBug {
   omits?(owner: string, record: Uint8Array): boolean;
   /** Replaces parts of a driver's link. */
   link?(link: DriverLink): Partial<DriverLink>;
+  /** Changes the memory of a server's replica, or the members that a partition has found. */
+  onMemory?(memory: TableMemory): void;
+  onLoad?(members: StoredMembers): void;
   /** Called just before the relay waits for the commit that confirms a read. */
   onRead?(tenure: Tenure): void;
   /** These three replace methods of a new object. */
@@ -56,6 +61,39 @@ export const CLUSTER_BUGS: Readonly<Record<string, ClusterBug>> = {
     what: "a driver starts without the table's unacknowledged messages",
     caughtBy: ['L33', 'S28'],
     omits: rowsOfKind(ROW.packet),
+  },
+  // An idle member keeps its state and its timers.
+  'forgets-unapplied-rows': {
+    what: "a driver forgets its rows at their commit, before its server's replica has applied them",
+    caughtBy: ['S13', 'S15', 'S16', 'S28'],
+    link: ({ replica }) => ({ replica: replica && { ...replica, onCommit: (token) => token } }),
+  },
+  'starts-from-lagging-replica': {
+    what: "the drivers start before their server's replica has applied the earlier commits",
+    caughtBy: ['system.atomic', 'S13', 'S15', 'S16', 'S28'],
+    onMemory: (memory) => {
+      memory.hasReached = ({ epoch, sequence }) => {
+        const { position } = memory;
+        return position.epoch !== epoch || position.sequence >= sequence;
+      };
+    },
+  },
+  'misses-idle-members': {
+    what: 'a partition finds only its loaded members, and creates an idle one afresh',
+    caughtBy: ['S13', 'S16'],
+    onLoad: ({ log }) => {
+      log.get = () => undefined;
+    },
+  },
+  'wake-time-omits-timers': {
+    what: "a member's row has no wake time for its timer, so an idle member's timer never fires",
+    caughtBy: ['L33'],
+    onLoad: (members) => {
+      const store = members.store.bind(members);
+      members.store = (name, record, summary) => {
+        return store(name, record, { ...summary, wakeMs: summary.wakeMs && Infinity });
+      };
+    },
   },
   // A call applies once.
   'takeover-omits-calls': {

@@ -12,7 +12,6 @@ import {
   decodeCommit,
   decodeJson,
   EMPTY_STATE,
-  recordsIn,
   sectionsIn,
   type TableRows,
   type TableState,
@@ -21,7 +20,7 @@ import { LEASE_MS } from '../../../services/system/cluster/tenure.js';
 import { driverOf, hashOf, ownerOf } from '../../../services/system/messaging/addresses.js';
 import { ROW, rowsOf } from '../../../services/system/storage/link-rows.js';
 import { isSameBytes, readRecord } from '../../../services/system/storage/records.js';
-import { decodeRow, type RowKey } from '../../../services/system/storage/rows.js';
+import { decodeRow, type RowKey, recordsIn } from '../../../services/system/storage/rows.js';
 import type { Simulation } from '../../sim/simulation.js';
 import { EPOCH_MICROS } from '../kv/options.js';
 import { ACCOUNTS, accountIn, NAMES, type Statement } from './bank.js';

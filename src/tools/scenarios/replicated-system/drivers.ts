@@ -19,10 +19,8 @@ const DRAIN_MS = 1_000;
 
 export type DriversParts = Pick<
   DriverSlot,
-  'sim' | 'checker' | 'bug' | 'server' | 'main' | 'thread'
-> & {
-  readonly version: string;
-};
+  'sim' | 'checker' | 'bug' | 'server' | 'main' | 'thread' | 'version'
+>;
 
 export class SimDrivers implements Drivers, RelayTarget {
   readonly target = this;
@@ -46,9 +44,9 @@ export class SimDrivers implements Drivers, RelayTarget {
 
   start(epoch: DriverEpoch, done: (error?: Error) => void): void {
     const { main, thread, version } = this.#parts;
-    const { tenure, rows } = epoch;
+    const { tenure, start } = epoch;
     const isDeploy = tenure.claimed.version !== version;
-    const misfit = isDeploy ? misfitIn(rows, version) : undefined;
+    const misfit = isDeploy ? misfitIn(start, version) : undefined;
     if (misfit !== undefined) {
       done(misfit);
       return;
@@ -61,10 +59,10 @@ export class SimDrivers implements Drivers, RelayTarget {
       this.#slots.set(name, slot);
       this.#current.set(name, new Incarnation(slot, 1));
     }
-    const first = [...this.#current];
+    const first = [...this.#current.values()];
     const boot = (): void => {
       thread.soon(() => {
-        for (const [name, incarnation] of first) incarnation.start(rows.get(name) ?? []);
+        for (const incarnation of first) incarnation.start(start);
         main.soon(done);
       });
     };
@@ -76,7 +74,7 @@ export class SimDrivers implements Drivers, RelayTarget {
   restart(driver: Address): void {
     const last = this.#current.get(driver);
     if (this.#epoch === undefined || last === undefined) return;
-    const { tenure, relay } = this.#epoch;
+    const { tenure, relay, rows } = this.#epoch;
     const next = new Incarnation(this.#slots.get(driver) as DriverSlot, last.number + 1);
     next.isClosing = last.isClosing;
     last.stop();
@@ -84,7 +82,7 @@ export class SimDrivers implements Drivers, RelayTarget {
     relay.broadcast({ type: 'resend', driver });
     for (const read of this.#reads.keys()) read();
     tenure.afterCommit(() => {
-      tenure.readRows(driver, (rows) => this.thread.soon(() => next.start(rows.get(driver) ?? [])));
+      rows.read(driver, (start) => this.thread.soon(() => next.start(start)));
     });
   }
 

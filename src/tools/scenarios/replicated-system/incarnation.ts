@@ -6,7 +6,7 @@ import type { PortContext, ThreadContext } from '../../../runtime/host/binding.j
 import { LINK_GAP_EVENT } from '../../../runtime/host/control-protocol.js';
 import type { Timer } from '../../../runtime/support/event-loop.js';
 import { clusterHost, type DriverLink } from '../../../services/system/cluster/driver-host.js';
-import { recordsIn } from '../../../services/system/cluster/table/protocol.js';
+import { replicaPort, type StartRows } from '../../../services/system/cluster/epoch-rows.js';
 import {
   clusterUnixMs,
   TENURE_CELLS,
@@ -14,16 +14,18 @@ import {
 } from '../../../services/system/cluster/tenure.js';
 import { StateLoader } from '../../../services/system/deploys/state-loader.js';
 import { partitionBinding } from '../../../services/system/families/partition.js';
-import { readMembers } from '../../../services/system/families/stored-members.js';
+import { StoredMembers } from '../../../services/system/families/stored-members.js';
 import type { ActorQueries, MemberQueries, PartitionHost } from '../../../services/system/host.js';
 import { type LinkMemory, localDriversOf } from '../../../services/system/links/link-host.js';
 import { machineBinding } from '../../../services/system/machine-actor.js';
 import { ownerOf } from '../../../services/system/messaging/addresses.js';
 import type { CallerTable } from '../../../services/system/messaging/caller-table.js';
 import { decodeMessage } from '../../../services/system/messaging/messages.js';
+import { recordsIn } from '../../../services/system/storage/rows.js';
 import { SILENT_HOST } from '../links/drivers.js';
-import { BANK, NAMES, SPEC, type Statement } from './bank.js';
+import { BANK, NAMES, SPECS, type Statement } from './bank.js';
 import { HashedRows } from './checker.js';
+import { allRowsOf } from './deploys.js';
 import type { TableParts } from './table-host.js';
 import { type FreezingThread, MILLI } from './threads.js';
 
@@ -33,6 +35,7 @@ const PROMISE_MS_MAX = 400;
 /** A named actor or a partition in one epoch. This outlasts its incarnations. */
 export interface DriverSlot extends Omit<TableParts, 'network'> {
   readonly server: string;
+  readonly version: string;
   readonly name: Address;
   /** The thread of the server, and that of its drivers. */
   readonly main: FreezingThread;
@@ -74,9 +77,10 @@ export class Incarnation {
     return this.#stage === 'running' && !this.drain() && this.#mailbox.length === 0;
   }
 
-  start(sections: readonly Uint8Array[]): void {
+  start(start: StartRows): void {
     if (this.#stage === 'stopped') return;
-    const { name, thread, bug } = this.#slot;
+    const { name, version, thread, bug } = this.#slot;
+    const spec = NAMES.actors.has(name) ? SPECS.bank : SPECS.account;
     const onDrain: ThreadContext['onDrain'] = (drain) => {
       this.drain = drain;
     };
@@ -88,13 +92,20 @@ export class Incarnation {
       onStop: (cleanup) => this.#cleanups.push(cleanup),
       thread: { onDrain } as ThreadContext,
     };
-    const link = this.#link(context, new HashedRows(name, sections));
-    const hostOf = () => clusterHost(this.#host(), SPEC, { ...link, ...bug?.link?.(link) });
+    const correct = this.#link(context, start);
+    const link = { ...correct, ...bug?.link?.(correct) };
+    const hostOf = () => clusterHost(this.#host(), spec, link);
     const unixMs = () => clusterUnixMs(thread, link.cells);
-    const loader = new StateLoader(SPEC, { isDeploy: true, unixMs });
+    const loader = new StateLoader(spec, { isDeploy: true, unixMs });
+    const load = (records: Iterable<Uint8Array>): StoredMembers => {
+      const source = { replica: link.replica, code: { version, fingerprint: version } };
+      const members = new StoredMembers(ownerOf(name), loader, records, source);
+      bug?.onLoad?.(members);
+      return members.convertLater('summaries');
+    };
     const { definition, ports } = NAMES.actors.has(name)
-      ? machineBinding(SPEC, hostOf)
-      : partitionBinding(SPEC, hostOf, (records) => readMembers(ownerOf(name), loader, records));
+      ? machineBinding(spec, hostOf)
+      : partitionBinding(spec, hostOf, load);
     const router = { send: (message: Outgoing) => this.#send(message) };
     this.#actor = new Actor(definition, {
       ports: { ...ports?.(context), router },
@@ -107,6 +118,7 @@ export class Incarnation {
         this.#alarm = thread.after((deadline - this.#slot.sim.now) / MILLI, () => this.#turn());
       },
     });
+    const sections = start.rows.get(name) ?? [];
     const records = [...recordsIn(sections)].filter((it) => !bug?.omits?.(ownerOf(name), it));
     this.#stage = 'running';
     this.#actor.start({ name, incarnation: this.number, input: undefined, records });
@@ -140,13 +152,15 @@ export class Incarnation {
     route({ from, to, incarnation: this.number, kind, rpc, correlation, payload });
   }
 
-  #link({ onStop }: PortContext, rows: HashedRows): DriverLink {
+  #link({ onStop }: PortContext, start: StartRows): DriverLink {
     const { name, main, thread, tenure, checker } = this.#slot;
+    const rows = new HashedRows(name, allRowsOf(start, name));
     let onCommit: ((token: number) => void) | undefined;
     return {
       loop: thread,
       cells: tenure.cells,
       promises: this.promises,
+      replica: start.memory && replicaPort(start.memory, name, tenure.cells),
       write: (bytes, token) => {
         const committed = (): void => thread.soon(() => onCommit?.(token));
         rows.write([bytes]);
@@ -180,6 +194,7 @@ export class Incarnation {
       now: () => sim.now,
       isClosing: () => this.isClosing,
       finishesPromises: () => true,
+      evictsEarly: () => thread.random() % 2 === 0,
       open: () => {},
       addMember: () => true,
       removeMember: () => {},

@@ -274,6 +274,8 @@ class BankRun {
         drivers?.thread.freeze(micros);
       },
       'block-main-thread': ({ main }, micros) => main.freeze(micros),
+      'stall-replica': ({ replica }, micros) => replica?.stall(micros),
+      'install-snapshot': ({ replica }) => replica?.installSnapshot(),
       isolate,
       'cut-link': (victim, micros, other) => network.cut(victim.name, other.name, micros),
       'lose-answers': ({ name }, micros) => network.cut(TABLE, name, micros),

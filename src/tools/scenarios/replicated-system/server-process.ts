@@ -9,6 +9,7 @@ import type { TableState } from '../../../services/system/cluster/table/protocol
 import { BankApplication } from './bank-application.js';
 import type { CallerProcess } from './caller-process.js';
 import { SimDrivers } from './drivers.js';
+import type { LaggingReplica } from './lagging-replica.js';
 import type { TableHost, TableParts } from './table-host.js';
 import { FreezingThread } from './threads.js';
 
@@ -38,6 +39,8 @@ export class ServerProcess {
   server: ClusterServer | undefined;
   application: BankApplication | undefined;
   drivers: SimDrivers | undefined;
+  /** Undefined on a server without a replica of the table. */
+  readonly replica: LaggingReplica | undefined;
   /** This server's opinions, which may be wrong. */
   leader: string | undefined;
   readonly disconnectedUntil = new Map<string, Micros>();
@@ -52,6 +55,7 @@ export class ServerProcess {
     this.leader = cluster.servers[0];
     this.#cluster = cluster;
     this.version = version;
+    this.replica = cluster.table.replicaOn(this.main);
     this.#table = cluster.table.clientOf(name, this.main);
     const earlier = [...cluster.processes.values()].filter((it) => it.hasStarted);
     this.#table.control({ type: 'register', server: name, servers: cluster.servers }, (it) =>
@@ -109,6 +113,7 @@ export class ServerProcess {
     return {
       loop: this.main,
       table: this.#table,
+      localMemory: () => this.replica?.memory,
       sharedNumbers: (length) => new Float64Array(length),
       transmit: (server, message) => {
         const peer = processes.get(server);

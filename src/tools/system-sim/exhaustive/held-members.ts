@@ -56,6 +56,7 @@ export class HeldMembers extends MemberTimers<Member> {
     this.#holdsStarts = !this.#family.isReleased;
     return {
       ...host,
+      keepsMembersLoaded: true,
       memberTimers: this,
       // A partition that is closing starts a stored member only when it needs that member.
       isClosing: () => this.#holdsStarts,

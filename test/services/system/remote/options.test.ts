@@ -82,7 +82,8 @@ test("a driver refuses a remote caller's internal event", async (t) => {
   const driver = {
     spec: {},
     outbox: new Outbox(),
-    backlogError: () => undefined,
+    log: {},
+    capacityError: () => undefined,
     send: ({ payload }: { payload: Uint8Array }) => sent.push(payload),
     deliver: () => void t.fail('the machine gets the event'),
   };

@@ -13,7 +13,8 @@
  *
  * Numbers are doubles. Texts and bytes follow their length, which has four bytes.
  */
-import { ByteReader, ByteWriter } from '../../../../../actors/codec/bytes.js';
+import { ByteReader, ByteWriter, concatenate } from '../../../../../actors/codec/bytes.js';
+import { MalformedMessage } from '../../../../../actors/codec/fields.js';
 import type { Address } from '../../../../../actors/ports.js';
 
 const CONTROL = 0;
@@ -176,11 +177,47 @@ export function* sectionsIn(bytes: Uint8Array): Generator<[driver: Address, rows
   }
 }
 
-/** The records are views. */
-export function* recordsIn(sections: readonly Uint8Array[]): Generator<Uint8Array> {
-  for (const rows of sections) {
-    for (const reader = new ByteReader(rows); !reader.isAtEnd;) yield reader.bytes();
+/** Reads a snapshot in pieces. Its head and each of its sections are a text and then bytes. */
+export class PairReader {
+  readonly #onPair: (text: string, bytes: Uint8Array) => void;
+  /** The start of the next pair, and a lower bound for the size of that pair. */
+  #pieces: Uint8Array[] = [];
+  #sizeBytes = 0;
+  #neededBytes = 0;
+
+  /** The bytes that `onPair` gets are a view. */
+  constructor(onPair: (text: string, bytes: Uint8Array) => void) {
+    this.#onPair = onPair;
   }
+
+  take(piece: Uint8Array): void {
+    this.#pieces.push(piece);
+    this.#sizeBytes += piece.length;
+    if (this.#sizeBytes < this.#neededBytes) return;
+    let rest = this.#pieces.length === 1 ? piece : concatenate(this.#pieces);
+    for (let size = pairBytesOf(rest); size <= rest.length; size = pairBytesOf(rest)) {
+      const reader = new ByteReader(rest);
+      this.#onPair(reader.text(), reader.bytes());
+      rest = rest.subarray(size);
+    }
+    this.#pieces = rest.length > 0 ? [rest] : [];
+    this.#sizeBytes = rest.length;
+    this.#neededBytes = pairBytesOf(rest);
+  }
+
+  /** Throws `MalformedMessage` if the snapshot ends inside a pair. */
+  end(): void {
+    if (this.#sizeBytes > 0) throw new MalformedMessage('the snapshot of the table is truncated');
+  }
+}
+
+/** The size of the first pair. If the bytes lack one of its lengths, it is only a lower bound. */
+function pairBytesOf(bytes: Uint8Array): number {
+  const endOf = (start: number): number => {
+    const isKnown = start + 4 <= bytes.length;
+    return start + 4 + (isKnown ? new ByteReader(bytes.subarray(start)).u32() : 0);
+  };
+  return endOf(endOf(0));
 }
 
 /** The start of a snapshot, which its sections follow. */

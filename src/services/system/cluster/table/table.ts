@@ -2,12 +2,10 @@
  * The replicated state of a system on several servers: the rows of its drivers, and the epoch that
  * may write them. It never decodes a row, so it needs no user code.
  */
-import { shortStringOf, stringOf } from '../../../../../actors/codec/byte-strings.js';
-import { ByteReader, ByteWriter, concatenate } from '../../../../../actors/codec/bytes.js';
-import { getOrAdd } from '../../../../../actors/get-or-add.js';
+import { ByteWriter, concatenate } from '../../../../../actors/codec/bytes.js';
 import type { Address } from '../../../../../actors/ports.js';
+import type { RestoreSink } from '../../../../../actors/raft/backlog.js';
 import { type ClosingIterator, closing } from '../../../../../actors/rsm/closing.js';
-import { FrozenTable } from '../../../../../actors/rsm/frozen-table.js';
 import type {
   ApplyContext,
   MemoryUse,
@@ -16,7 +14,8 @@ import type {
 } from '../../../../../actors/rsm/state-machine.js';
 import { unixMicrosAt } from '../../../../../actors/shards/shard-time.js';
 import { limit } from '../../../../../machines/limits.js';
-import { keyBytesOf } from '../../storage/rows.js';
+import type { DriverRows } from '../../storage/driver-rows.js';
+import { ROW_KINDS, recordsIn } from '../../storage/rows.js';
 import {
   ACCEPTED,
   COMMIT,
@@ -31,20 +30,27 @@ import {
   FENCED,
   PAGE,
   type PageQuery,
+  PairReader,
   SLOTS,
   sectionsIn,
   snapshotHead,
   type TableState,
 } from './protocol.js';
+import { TableMemory } from './table-memory.js';
 
 /** A section of a page or a snapshot ends at this size. */
 const SECTION_BYTES = limit('system.sectionBytes', 1024 * 1024, [1, 512]);
-/** A record up to this size is kept as a string, which takes less memory than a buffer. */
-const SHORT_RECORD_BYTES = 128;
 /** A reader that asks for no page for this long loses its view. */
 const READER_MICROS = 30_000_000;
 
-type StoredRecord = string | Uint8Array;
+/** Lets the threads of a server read the rows of its replica. */
+export interface TableSharing {
+  createMemory(): TableMemory;
+  /** Called with each new memory, and again whenever a server may be about to need it. */
+  announce(memory: TableMemory): void;
+}
+
+const UNSHARED: TableSharing = { createMemory: () => TableMemory.create(), announce: () => {} };
 
 /** The view of one reader. It is not replicated state. */
 interface View {
@@ -61,9 +67,16 @@ export class SystemTable implements StateMachine {
   #state = EMPTY_STATE;
   /** The first parts of a write that needs several commits. */
   #unfinished: Uint8Array[] = [];
-  readonly #drivers = new Map<Address, FrozenTable<StoredRecord>>();
-  #recordBytes = 0;
+  readonly #sharing: TableSharing;
+  #memory!: TableMemory;
+  /** The drivers that have rows, in an order that a restored snapshot reproduces. */
+  readonly #drivers = new Map<Address, DriverRows>();
   readonly #views = new Map<number, View>();
+
+  constructor(sharing = UNSHARED) {
+    this.#sharing = sharing;
+    this.#replaceMemory();
+  }
 
   apply(command: Uint8Array, time: Pick<ApplyContext, 'timeMicros' | 'offsetMicros'>): Uint8Array {
     const unixMs = unixMicrosAt(time) / 1000;
@@ -77,13 +90,16 @@ export class SystemTable implements StateMachine {
     const { epoch, holder } = this.#state;
     this.#state = afterControl(this.#state, decodeJson<Control>(command));
     if (this.#state.epoch !== epoch || this.#state.holder !== holder) this.#unfinished = [];
+    this.#memory.position = this.#state;
+    this.#sharing.announce(this.#memory);
     return encodeJson({ ...this.#state, unixMs });
   }
 
   read(bytes: Uint8Array, { nowMicros }: Pick<ReadContext, 'nowMicros'>): Uint8Array {
     const { reader, page, driver } = decodeJson<PageQuery>(bytes);
     if (page === 0 && !this.#views.has(reader)) {
-      const moment = `${this.#state.epoch} ${this.#state.sequence}`;
+      // A replica of 0.10.0 has another order of the rows, so its pages must not be mixed in.
+      const moment = `${this.#state.epoch} ${this.#state.sequence} by kind`;
       const sections = this.#freeze(driver);
       this.#views.set(reader, { moment, sections, page: -1, bytes, usedMicros: 0 });
     }
@@ -108,28 +124,43 @@ export class SystemTable implements StateMachine {
   }
 
   restore(bytes: Uint8Array): void {
-    const reader = new ByteReader(bytes);
-    this.#state = JSON.parse(reader.text()) as TableState;
-    this.#unfinished = [new Uint8Array(reader.bytes())];
-    this.#drivers.clear();
-    this.#recordBytes = 0;
-    this.#write(reader.rest());
+    const sink = this.beginRestore();
+    sink.take(bytes);
+    sink.end();
+  }
+
+  /** Drivers may still read the earlier memory, so the snapshot goes into a new one. */
+  beginRestore(): RestoreSink {
+    let hasHead = false;
+    this.#replaceMemory();
+    const pairs = new PairReader((text, bytes) => {
+      if (hasHead) this.#writeSection(text, bytes);
+      else {
+        this.#state = JSON.parse(text) as TableState;
+        this.#unfinished = [new Uint8Array(bytes)];
+      }
+      hasHead = true;
+    });
+    return {
+      take: (bytes) => pairs.take(bytes),
+      end: () => {
+        pairs.end();
+        this.#memory.position = this.#state;
+      },
+    };
   }
 
   /** A restored table belongs to a new cluster, in which no server is active yet. */
   raiseVersions(): void {
     const { epoch, version } = this.#state;
     this.#state = { ...EMPTY_STATE, epoch, version };
+    this.#memory.position = this.#state;
     this.#unfinished = [];
   }
 
   memoryUse(): MemoryUse {
-    const tables = [...this.#drivers.values()];
-    return {
-      keys: tables.reduce((sum, { size }) => sum + size, 0),
-      heapBytes: tables.reduce((sum, { heapBytes }) => sum + heapBytes, 0),
-      bufferBytes: this.#recordBytes,
-    };
+    const keys = this.#drivers.values().reduce((sum, { size }) => sum + size, 0);
+    return { keys, heapBytes: 0, bufferBytes: this.#memory.arena.usedBytes };
   }
 
   /** A sender repeats a commit until it has an answer, and only then sends the next one. */
@@ -147,36 +178,32 @@ export class SystemTable implements StateMachine {
     if (!isLast) this.#unfinished.push(new Uint8Array(bytes));
     else if (this.#unfinished.length === 0) this.#write(bytes);
     else this.#write(concatenate([...this.#unfinished.splice(0), bytes]));
+    this.#memory.position = this.#state;
     return ACCEPTED;
   }
 
-  #write(sections: Uint8Array): void {
-    for (const [driver, rows] of sectionsIn(sections)) {
-      const table = getOrAdd(this.#drivers, driver, () => new FrozenTable());
-      for (const reader = new ByteReader(rows); !reader.isAtEnd;) this.#set(table, reader.bytes());
-      if (table.size === 0) this.#drivers.delete(driver);
-    }
+  #replaceMemory(): void {
+    this.#memory = this.#sharing.createMemory();
+    this.#drivers.clear();
+    this.#sharing.announce(this.#memory);
   }
 
-  #set(table: FrozenTable<StoredRecord>, record: Uint8Array): void {
-    const { length } = record;
-    const keyBytes = keyBytesOf(record);
-    const isShort = length <= SHORT_RECORD_BYTES;
-    const key = isShort
-      ? shortStringOf(record, 0, keyBytes)
-      : stringOf(record.subarray(0, keyBytes));
-    this.#recordBytes -= table.get(key)?.length ?? 0;
-    if (length === keyBytes) table.delete(key);
-    else {
-      table.set(key, isShort ? shortStringOf(record, 0, length) : new Uint8Array(record));
-      this.#recordBytes += length;
-    }
+  #write(sections: Uint8Array): void {
+    for (const [driver, rows] of sectionsIn(sections)) this.#writeSection(driver, rows);
+  }
+
+  #writeSection(driver: Address, section: Uint8Array): void {
+    const rows = this.#memory.write(driver, recordsIn([section]));
+    if (rows.size === 0) this.#drivers.delete(driver);
+    else this.#drivers.set(driver, rows);
   }
 
   /** Returns the sections of this moment, for one driver or for all. */
   #freeze(only: Address | null): ClosingIterator<Uint8Array> {
     const selected = [...this.#drivers].filter(([driver]) => only === null || driver === only);
-    const frozen = selected.map(([driver, table]) => [driver, table.freeze()] as const);
+    const frozen = selected.flatMap(([driver, { tables }]) => {
+      return ROW_KINDS.map((kind) => [driver, tables[kind].freeze()] as const);
+    });
     function* sections(): Generator<Uint8Array> {
       for (const [driver, rows] of frozen) {
         for (const section of sectionsOf(rows)) yield encodeSection(driver, section);
@@ -188,16 +215,12 @@ export class SystemTable implements StateMachine {
   }
 }
 
-/** Returns the sections of one driver, without their name and size. The keys are ignored. */
-export function* sectionsOf(
-  rows: Iterable<readonly [key: unknown, record: StoredRecord]>,
-): Generator<Uint8Array> {
+/** Returns the sections of one driver, without their name and size. */
+export function* sectionsOf(records: Iterable<Uint8Array>): Generator<Uint8Array> {
   let writer = new ByteWriter();
   const bytesMax = SECTION_BYTES();
-  for (const [, record] of rows) {
-    if (typeof record === 'string') writer.byteString(record);
-    else writer.bytes(record);
-    if (writer.sizeBytes < bytesMax) continue;
+  for (const record of records) {
+    if (writer.bytes(record).sizeBytes < bytesMax) continue;
     yield writer.finishInPlace();
     writer = new ByteWriter(writer.sizeBytes);
   }
