@@ -12,7 +12,7 @@ export interface FamilyRestart {
 
 const module = new URL('./families-system.js', import.meta.url);
 const system = await startSystem<typeof orders>({ module, dataDir: process.argv[2] as string });
-// The list waits until every member has started, and the steps of overdue timers are on disk.
+// The list waits until the steps of overdue timers are on disk.
 const members = await system.families.order.list({ timeoutMs: Infinity });
 const { user, system: kernel } = process.cpuUsage();
 const restart: FamilyRestart = {

@@ -16,8 +16,10 @@ import { EXPIRY_MS, order } from './families-system.js';
 import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
 import { durationOption } from './framework/options.js';
 import { drive, type Operation } from './peers/numbered-operations.js';
+import { caseOf, shiftClocks } from './peers/order-cluster.js';
 import { workerHeapBytes } from './peers/worker-heaps.js';
 import { Sandbox } from './systems/sandbox.js';
+import { measureSingleServer, rateComparison, WALLETS_NOTE, WALLETS_OPTION } from './wallets.js';
 
 const FAMILY = 'family';
 const DURABLE = 'durable statecharts';
@@ -34,7 +36,6 @@ const IDLE_MS = 500;
 const MODULE = new URL('./families-system.js', import.meta.url);
 const ACCOUNTS = new URL('./families-accounts.js', import.meta.url);
 const RESTART = fileURLToPath(new URL('./families-restart.js', import.meta.url));
-const SHIFTED_CLOCK = fileURLToPath(new URL('./peers/shifted-clock.cjs', import.meta.url));
 
 /** A running system whose orders all exist. */
 interface Orders extends AsyncDisposable {
@@ -44,7 +45,6 @@ interface Orders extends AsyncDisposable {
 }
 
 const keyAt = (number: number): string => `order-${number}`;
-const caseOf = (count: number): string => `${count.toLocaleString('en-US')} members`;
 const rateName = (system: string, count: number): string => `${system}: ${caseOf(count)}`;
 
 function sizesOf({ option }: RunContext): [small: number, medium: number, large: number] {
@@ -235,9 +235,7 @@ async function measureRestarts(sandbox: Sandbox, dataDir: string, context: RunCo
     ['restart, all timers overdue', 2 * EXPIRY_MS, 'done'],
   ] as const) {
     context.progress(name);
-    // Actor threads inherit a `--require` only from the environment.
-    sandbox.environment['NODE_OPTIONS'] = `--require ${JSON.stringify(SHIFTED_CLOCK)}`;
-    sandbox.environment['CLOCK_SHIFT_MS'] = String(shiftMs);
+    shiftClocks(sandbox, shiftMs);
     const child = sandbox.spawn([process.execPath, RESTART, dataDir], true);
     let restart: FamilyRestart | undefined;
     child.once('message', (message: FamilyRestart) => {
@@ -267,6 +265,7 @@ export const familiesBenchmark: Benchmark = {
       range: [100, 500_000],
       description: 'size of the largest family; the others have 10% and 1% of it',
     },
+    WALLETS_OPTION,
   ],
   runs: { full: 3, quick: 1 },
   warmUp: false,
@@ -278,19 +277,22 @@ export const familiesBenchmark: Benchmark = {
     return [
       { of: rateName(FAMILY, large), to: rateName(FAMILY, small), atLeast: 2 / 3 },
       { of: rateName(FAMILY, medium), to: rateName(DURABLE, medium) },
+      rateComparison(context),
     ];
   },
   notes: ({ option }) => [
     'A family keeps one copy, and durable statecharts keep three. CPU time includes the callers. ' +
       "Memory is the threads' heaps and buffers after garbage collection. A restart lasts from " +
       `the start of a new process until it has listed its ${caseOf(option('members'))}.`,
+    `${WALLETS_NOTE} A wallet's memory is the growth of the resident set after a restart.`,
   ],
   run: (context) => {
     return Sandbox.run(context.signal, async (sandbox) => {
+      const wallets = await measureSingleServer(sandbox, context);
       const dataDir = sandbox.directory();
       const running = await measureRunning(sandbox, dataDir, context);
       const restarts = await measureRestarts(sandbox, dataDir, context);
-      return [...running, ...restarts, ...(await measureTransfers(sandbox, context))];
+      return [...running, ...restarts, ...(await measureTransfers(sandbox, context)), ...wallets];
     });
   },
 };

@@ -112,9 +112,9 @@ const WITHOUT_RIVAL: Readonly<Record<string, RegExp>> = {
   exhaustive: /^Paxos, /,
   failover: /^conclave: (thread|SIGSTOP (after a slow sync|of a clerk's server)), |trials$|load$/,
   families:
-    /^family: 1(00)?,000 members|, memory each$|^(restart|no call|count|list|backup|transfers)/,
+    /^family: 1(00)?,000 members|, memory each$|^(restart|no call|count|list|backup|transfers|wallets)/,
   mapreduce: /^conclave mapreduce wc, (a quarter of|four times) the text/,
-  replicated: /^SIGKILL, /,
+  replicated: /^SIGKILL, |wallets, /,
 };
 
 test('bench:publish: each compared row has a declared rival and a better direction', async (t) => {
