@@ -35,7 +35,6 @@ src/services/system/supported.ts
 src/services/system/threads/thread-invokes.ts
 src/tools/labs/own/own-server.ts
 src/tools/system-sim/coverage.ts
-src/tools/system-sim/exhaustive/local-steps.ts
 src/tools/system-sim/words.ts
 src/tools/viz/model/step-moves.ts
 src/tools/viz/play/arrows.ts

@@ -90,6 +90,30 @@ export function setChildTable(root: AnyMachineSnapshot, table: ChildTable | unde
   (root as { [TABLE]?: ChildTable | undefined })[TABLE] = table;
 }
 
+/** Returns the snapshot that a check has got of the actor or the member with this address. */
+type CheckedSnapshots = (address: string) => AnyMachineSnapshot | undefined;
+
+let checkedSnapshots: CheckedSnapshots | undefined;
+
+/**
+ * Calls a check of a simulation. Meanwhile, `self` and each reference to a child read the snapshots
+ * that the check has got. A search takes the steps of many states with one stepper, so a reference
+ * would otherwise read the state of an unrelated step.
+ */
+export function withCheckedSnapshots<T>(snapshots: CheckedSnapshots, check: () => T): T {
+  checkedSnapshots = snapshots;
+  try {
+    return check();
+  } finally {
+    checkedSnapshots = undefined;
+  }
+}
+
+/** Returns undefined unless a check is running. */
+export function checkedSnapshotOf(address: string): AnyMachineSnapshot | undefined {
+  return checkedSnapshots?.(address);
+}
+
 export function isChildRef(value: unknown): value is ChildRef {
   return typeof (value as Partial<ChildRef> | undefined)?.$child === 'number';
 }

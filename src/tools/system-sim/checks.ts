@@ -3,6 +3,7 @@ import type { AnyMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import { usage } from '../../runtime/support/errors.js';
+import { withCheckedSnapshots } from '../../services/system/child-table.js';
 import type { SystemCheck } from '../../services/system/define.js';
 import { keyOf } from '../../services/system/messaging/peers.js';
 import { goalResult, runCheck } from '../sim/run-check.js';
@@ -108,6 +109,11 @@ export class Checks {
     });
   }
 
+  #shown(instance: Address): SnapshotCopy | undefined {
+    const members = this.#members.get(actorOf(instance));
+    return members === undefined ? this.#snapshots.get(instance) : members.get(keyOf(instance));
+  }
+
   #call(name: string, check: SystemCheck): unknown {
     const actors: Record<string, AnyMachineSnapshot> = {};
     for (const [actor, copy] of this.#snapshots) actors[actor] = copy.get();
@@ -124,7 +130,8 @@ export class Checks {
       families: this.#traced(name, families),
     };
     const result = this.#run.watched(`the check '${name}'`, () => {
-      return this.#withGlobals(() => check(this.#traced(name, actors), tools));
+      const call = () => this.#withGlobals(() => check(this.#traced(name, actors), tools));
+      return withCheckedSnapshots((instance) => this.#shown(instance)?.get(), call);
     });
     // The run fails with its own message, so a rejection must not end the thread.
     if (result instanceof Promise) result.catch(() => {});

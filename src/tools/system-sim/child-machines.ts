@@ -9,8 +9,6 @@ import { hasStub, suggestedName } from './stub-call.js';
 /** A machine in the definition of an actor or a family. */
 export interface PlacedMachine {
   readonly machine: AnyStateMachine;
-  /** The name of the actor or the family. */
-  readonly actor: string;
   /** The actor's name and the names of the logic that leads to the machine: `order/payment`. */
   readonly place: string;
   /** The logic of the machine itself, without that of its children. */
@@ -25,7 +23,7 @@ export function placedMachines(system: SystemDefinition): PlacedMachine[] {
     const logicsIn = (machine: AnyStateMachine) =>
       logicsOf(root).filter(({ owner }) => owner === machine);
     const placed: PlacedMachine[] = [
-      { machine: root, actor, place: actor, logics: logicsIn(root), isInvoked: true },
+      { machine: root, place: actor, logics: logicsIn(root), isInvoked: true },
     ];
     for (const parent of placed) {
       for (const { logic: machine, src, ids } of parent.logics) {
@@ -34,7 +32,7 @@ export function placedMachines(system: SystemDefinition): PlacedMachine[] {
         if (id === undefined) continue;
         const place = `${parent.place}/${suggestedName({ id, src })}`;
         const isInvoked = parent.isInvoked && ids.length > 0;
-        placed.push({ machine, actor, place, logics: logicsIn(machine), isInvoked });
+        placed.push({ machine, place, logics: logicsIn(machine), isInvoked });
       }
     }
     return placed;

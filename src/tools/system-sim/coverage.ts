@@ -2,18 +2,26 @@
  * What a run has exercised. Each fact is a counter whose name starts with its kind, so the command
  * line can add up the facts of all seeds.
  */
-import type { AnyMachineSnapshot, AnyStateNode, AnyTransitionDefinition } from 'xstate';
+import type {
+  AnyEventObject,
+  AnyMachineSnapshot,
+  AnyStateNode,
+  AnyTransitionDefinition,
+} from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { copyData } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { isSameState } from '../../runtime/xstate/snapshots.js';
+import { childTableOf, destinationOf, innerTypeOf } from '../../services/system/child-table.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { APPLICATION } from '../../services/system/messaging/addresses.js';
 import { RESTORED } from '../../services/system/messaging/messages.js';
 import { senderIfAny } from '../../services/system/messaging/peers.js';
 import type { Effect } from '../../services/system/stepping/stepper.js';
-import { actorOf, specsOf } from './families.js';
+import { isMachineSnapshot } from './child-copies.js';
+import { placedMachines } from './child-machines.js';
+import { actorOf } from './families.js';
 import { isSameData } from './snapshot-copy.js';
 
 export type Counters = Readonly<Record<string, number>>;
@@ -67,13 +75,15 @@ export function isCode(result: unknown): boolean {
   return typeof result === 'function' || tag === 'Generator' || tag === 'AsyncGenerator';
 }
 
-/** Yields each state that a run can reach, with its subject for `FACTS.state` and its actors. */
+/**
+ * Yields each state that a run can reach, with its subject for `FACTS.state` and its actors. For
+ * the state of a child, an actor has the form `order/payment`.
+ */
 export function* namedStates(
   system: SystemDefinition,
 ): Generator<{ name: string; state: AnyStateNode; actors: readonly string[] }> {
-  const specs = [...specsOf(system)];
-  for (const machine of new Set(specs.map(([, it]) => it.machine))) {
-    const actors = specs.filter(([, it]) => it.machine === machine).map(([name]) => name);
+  for (const [machine, places] of Map.groupBy(placedMachines(system), (it) => it.machine)) {
+    const actors = places.map(({ place }) => place);
     for (const state of nodesOf(machine).values()) {
       if (state.type === 'history' || state.parent === undefined) continue;
       yield { name: `${state.path.join('.')} (${actors.join(', ')})`, state, actors };
@@ -133,7 +143,7 @@ export class Coverage {
     this.#contexts.set(after, copy);
     if (before === undefined) return;
     const isSame = isSameState(before.value, after.value) && isSameData(copy, after.context);
-    if (!isSame) this.noteActivity();
+    if (!isSame || childTableOf(before) !== childTableOf(after)) this.noteActivity();
   }
 
   noteStep(step: Observation): void {
@@ -144,9 +154,15 @@ export class Coverage {
     this.noteSnapshot(before as AnyMachineSnapshot | undefined, last);
     this.noteSends(effects);
     const passed = [last];
-    for (const effect of effects) if (effect.type === 'microstep') passed.push(effect.snapshot);
+    const started = before === undefined ? [last] : [];
+    for (const effect of effects) {
+      if (!('snapshot' in effect) || !isMachineSnapshot(effect.snapshot)) continue;
+      passed.push(effect.snapshot);
+      if (effect.transitions.length === 0) started.push(effect.snapshot);
+    }
     // XState reports no microstep for the initial states.
-    if (before === undefined) passed.push(last.machine.resolveState({ value: {}, context: {} }));
+    for (const { machine } of started)
+      passed.push(machine.resolveState({ value: {}, context: {} }));
     for (const { _nodes } of passed) for (const state of _nodes) this.#states.add(state);
   }
 
@@ -154,13 +170,14 @@ export class Coverage {
   noteSends(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.type === 'send' && actorOf(effect.to) !== APPLICATION)
-        this.noteEvent(effect.event.type, []);
+        this.noteEvent(innerTypeOf(effect.event), []);
     }
   }
 
   /** A message has reached an actor or a member in its final state. A family counts as one. */
-  noteIgnored(receiver: Address, type: string): void {
-    this.note('ignored', `'${type}' to '${actorOf(receiver)}'`);
+  noteIgnored(receiver: Address, event: AnyEventObject): void {
+    const child = destinationOf(event) === undefined ? '' : 'a child of ';
+    this.note('ignored', `'${innerTypeOf(event)}' to ${child}'${actorOf(receiver)}'`);
   }
 
   /** An `always` transition follows an event, but does not take it. */

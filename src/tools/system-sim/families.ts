@@ -6,6 +6,7 @@ import type { Address, Envelope } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import type { SystemActor, SystemDefinition, SystemFamily } from '../../services/system/define.js';
+import { machinesOf } from '../../services/system/logics.js';
 import {
   hashOf,
   replyAddress,
@@ -60,5 +61,6 @@ export function earlyEviction(random: Prng): () => boolean {
 export function hasRestartSteps(spec: SystemFamily, timerCount: number): boolean {
   const { machine, expireAfterMs } = spec;
   if ((keepsDeadlines(spec) && timerCount > 0) || expireAfterMs !== undefined) return true;
-  return [...nodesOf(machine).values()].some((it) => it.transitions.has(RESTORED));
+  const states = machinesOf(machine).flatMap((it) => [...nodesOf(it).values()]);
+  return states.some((it) => it.transitions.has(RESTORED));
 }

@@ -5,7 +5,7 @@ import type { Effect } from '../../services/system/stepping/stepper.js';
 import type { Timer } from '../../services/system/storage/records.js';
 import type { Flow } from '../sim/story/diagram.js';
 import { EPOCH_MS } from './clock.js';
-import { changesOf, eventText, fullText, statesOf } from './words.js';
+import { changesOf, childChangesOf, eventText, fullText, statesOf } from './words.js';
 
 /** The effects that a check or a stub can see. */
 const OUTSIDE_EFFECTS: readonly Effect['type'][] = ['emit', 'invoke', 'stopInvoke', 'sendToInvoke'];
@@ -21,11 +21,12 @@ export function flowOf(step: Observation, { isLate }: { isLate: boolean }): Flow
     return to === undefined || event === undefined ? [] : [{ to, event }];
   });
   const outside = effects.map(({ type }) => type).filter((it) => OUTSIDE_EFFECTS.includes(it));
-  const changes = changesOf(before.context, after.context);
+  const ofChildren = childChangesOf(before, after, effects);
+  const changes = [...changesOf(before.context, after.context), ...ofChildren];
   const untimed = (it: AnyMachineSnapshot): string =>
     fullText([it.value, it.context], 6).replace(TIMESTAMP, '');
   let change: Flow['change'] = step.before === undefined ? 'start' : 'none';
-  if (outside.length > 0 || untimed(before) !== untimed(after)) change = 'data';
+  if (outside.length + ofChildren.length > 0 || untimed(before) !== untimed(after)) change = 'data';
   else if (changes.length > 0) change = 'time';
   const received = eventText(step.event);
   const messages = sent.map(({ to, event }) => ({ to, event: eventText(event) }));

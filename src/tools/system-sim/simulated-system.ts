@@ -274,7 +274,7 @@ export class SimulatedSystem {
       // The exception has already failed the run.
       publishFailure: () => {},
       reportDrop: (message, cause) => this.#reportDrop(context.name, message, cause),
-      reportIgnored: ({ to, event }) => run.coverage.noteIgnored(to, event.type),
+      reportIgnored: ({ to, event }) => run.coverage.noteIgnored(to, event),
       // A person who plays the system can skip to a family's next timer.
       keepsMembersLoaded: this.#faults === undefined,
       evictsEarly: earlyEviction(context.stream('evictions')),

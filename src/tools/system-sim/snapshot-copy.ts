@@ -1,6 +1,7 @@
 /** The copies of the actors' snapshots that the checks get. */
 import type { AnyMachineSnapshot } from 'xstate';
 import { copyData, isShared, replaceParts, shallowCopy } from '../../../actors/copy-data.js';
+import { copyChildrenOnRead } from './child-copies.js';
 
 /** Deeper data, which includes all cyclic data, gets a new copy for each check. */
 const DEPTH_MAX = 500;
@@ -91,6 +92,7 @@ export class SnapshotCopy {
     if (this.#last?.data !== data) {
       const tags = new Set(this.#source.tags);
       const snapshot = Object.assign({ ...this.#source, tags }, this.#methods, data);
+      copyChildrenOnRead(snapshot, (it) => this.#copies.of(it), this.#methods);
       this.#last = { data, snapshot };
     }
     return this.#last.snapshot;

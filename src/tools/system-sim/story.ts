@@ -13,14 +13,15 @@ import type { Effect } from '../../services/system/stepping/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import { WEIGHT } from '../sim/story/diagram.js';
 import type { StoryStyle } from '../sim/story/story.js';
+import { copyOfTree } from './child-copies.js';
 import { actorOf, endsOf } from './families.js';
 import { flowOf } from './flow.js';
 import { selectRows } from './influence.js';
 import type { SystemRun } from './system-run.js';
 import { messageText, statePhrase, stateText, stepText } from './words.js';
 
-/** The context of each snapshot as it was at the end of its step. */
-const contexts = new WeakMap<object, unknown>();
+/** Each snapshot with its contexts as they were at the end of its step. */
+const copies = new WeakMap<object, AnyMachineSnapshot>();
 
 export const SYSTEM_STORY: StoryStyle = {
   contextRows: 0,
@@ -58,9 +59,9 @@ function columnOf(sender: Address | undefined): Address | undefined {
 function withEarlierContext(step: Observation): Observation {
   const before = step.before as AnyMachineSnapshot | undefined;
   const after = step.after as AnyMachineSnapshot;
-  const context = before && (contexts.get(before) ?? before.context);
-  contexts.set(after, copyData(after.context));
-  return { ...step, before: before && { ...before, context } };
+  const earlier = before && (copies.get(before) ?? before);
+  copies.set(after, copyOfTree(after, copyData));
+  return { ...step, before: earlier };
 }
 
 /** A family has no state of its own. The steps of its members have rows under their addresses. */

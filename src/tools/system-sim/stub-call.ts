@@ -19,7 +19,7 @@ export interface StubWorld {
   readonly awaitsPromise?: boolean;
 }
 
-export function stubNameOf(
+function stubNameOf(
   { stubs = {} }: SystemDefinition,
   { id, src }: Omit<Invoke, 'input'>,
 ): string | undefined {

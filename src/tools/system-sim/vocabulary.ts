@@ -6,8 +6,8 @@ import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { RESTORED } from '../../services/system/messaging/messages.js';
 import type { Effect } from '../../services/system/stepping/stepper.js';
+import { placedMachines } from './child-machines.js';
 import type { Coverage } from './coverage.js';
-import { specsOf } from './families.js';
 
 /** The names that the machines declare. A state is its path, and an event may be a wildcard. */
 export interface Vocabulary {
@@ -17,7 +17,7 @@ export interface Vocabulary {
 }
 
 export function vocabularyOf(system: SystemDefinition): Vocabulary {
-  const machines = new Set([...specsOf(system).values()].map(({ machine }) => machine));
+  const machines = new Set(placedMachines(system).map(({ machine }) => machine));
   const nodes = [...machines].flatMap((machine) => [...nodesOf(machine).values()]);
   return {
     states: nodes.filter(({ parent }) => parent !== undefined).map(({ path }) => path.join('.')),
@@ -106,7 +106,7 @@ export function transitionsOf(effects: readonly Effect[], before: unknown, after
   let text = Object(before).context === Object(after).context ? '' : 'assign;';
   for (const effect of effects) {
     text += effect.type === 'send' ? `send ${effect.event.type};` : `${effect.type};`;
-    for (const transition of effect.type === 'microstep' ? effect.transitions : []) {
+    for (const transition of 'transitions' in effect ? effect.transitions : []) {
       const { source, eventType } = transition;
       const others = source.transitions.get(eventType) ?? source.always ?? [];
       text += `${source.id} ${eventType} ${others.indexOf(transition as never)};`;

@@ -4,18 +4,31 @@ import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { durationText } from '../../runtime/chart-model/labels.js';
 import { builtInText } from '../../runtime/trace/readable-copy.js';
+import type { Snapshot } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
+import {
+  type Child,
+  childTableOf,
+  destinationOf,
+  FOR_CHILD,
+  isChildRef,
+  ROOT,
+} from '../../services/system/child-table.js';
 import { CREATION } from '../../services/system/instance.js';
 import { isReplyAddress } from '../../services/system/messaging/addresses.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messaging/messages.js';
 import { nameOfPeer, senderIfAny } from '../../services/system/messaging/peers.js';
+import { scopeOf } from '../../services/system/stepping/child-registry.js';
 import type { Effect } from '../../services/system/stepping/stepper.js';
 import type { Invoke } from '../../services/system/storage/records.js';
+import { childrenIn, isMachineSnapshot } from './child-copies.js';
 
 /** Deeper parts of a value are left out, which also ends cycles. */
 const DEPTH_MAX = 5;
 /** A longer value loses its middle. */
 const VALUE_CHARS_MAX = 100;
+/** The description of a state lists at most this many children. */
+const CHILDREN_SHOWN = 8;
 
 export function valueText(value: unknown): string {
   const text = fullText(value, DEPTH_MAX);
@@ -31,6 +44,7 @@ export function fullText(value: unknown, depth = DEPTH_MAX): string {
   if (typeof value !== 'object' || value === null) return String(value);
   if (value instanceof Error) return JSON.stringify(value.message);
   if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`;
+  if (isChildRef(value)) return `the child ${value.id}`;
   if (depth === 0) return '…';
   const inner = (part: unknown): string => fullText(part, depth - 1);
   if (Array.isArray(value) || value instanceof Set) return `[${[...value].map(inner).join(', ')}]`;
@@ -60,6 +74,7 @@ export function eventName(type: string): string {
 }
 
 export function eventText({ type, ...fields }: AnyEventObject): string {
+  if (type === FOR_CHILD) return `${eventText(fields['event'])} for ${valueText(fields['to'])}`;
   if (type.startsWith('xstate.')) delete fields['actorId'];
   if (type.startsWith('xstate.snapshot.')) fields['snapshot'] = fields['snapshot']?.context;
   return eventName(type) + fieldsText(fields);
@@ -78,16 +93,38 @@ export function statesOf({ value }: AnyMachineSnapshot): string {
   return leavesOf(value).join(' + ');
 }
 
-/** The active states and the context. */
+/** The active states and the context, and the same for the children. */
 export function stateText(snapshot: AnyMachineSnapshot): string {
-  return `${statesOf(snapshot)} ${fieldsText(snapshot.context)}`.trim() || 'active';
+  const own = `${statesOf(snapshot)} ${fieldsText(snapshot.context)}`.trim() || 'active';
+  return own + childrenText(snapshot);
+}
+
+function childrenText(root: AnyMachineSnapshot): string {
+  const children = childrenIn(root).filter(({ kind }) => kind !== 'job');
+  const texts = children.slice(0, CHILDREN_SHOWN).map((child) => {
+    return `; ${childName(child)}: ${stateText(asMachine(child.snapshot))}`;
+  });
+  const more = children.length - texts.length;
+  return texts.join('') + (more > 0 ? `; more children: ${more}` : '');
+}
+
+/** The address of the actor and the ids that lead to the child, as in `order#A/payment`. */
+function childName({ ref, path }: Child): string {
+  return [ref.$peer, ...path].join('/');
+}
+
+/** Describes a reducer as a machine without states. Its context may be any value. */
+function asMachine(snapshot: Snapshot): AnyMachineSnapshot {
+  if (isMachineSnapshot(snapshot)) return snapshot;
+  const { context } = snapshot as Partial<AnyMachineSnapshot>;
+  return { value: {}, context: context?.constructor === Object ? context : { context } } as never;
 }
 
 /** The words after a verb such as "starts". They are empty without states and without a context. */
 export function statePhrase(snapshot: AnyMachineSnapshot): string {
   if (statesOf(snapshot) !== '') return `as ${stateText(snapshot)}`;
   const fields = fieldList(snapshot.context);
-  return fields && `with ${fields}`;
+  return (fields && `with ${fields}`) + childrenText(snapshot);
 }
 
 /** Says what the actor handles. `delay` is empty, or says when a late message was sent. */
@@ -104,19 +141,72 @@ export function stepText(step: Observation, delay = ''): string {
   const effects = step.effects as readonly Effect[];
   if (before === undefined) {
     const verb = step.event === CREATION ? 'is created' : step.now > 0 ? 'restarts' : 'starts';
-    return [`${verb} ${statePhrase(after)}`.trim(), ...effectTexts(effects)].join('; ');
+    return [withPhrase(verb, after), ...effectTexts(effects, after)].join('; ');
   }
   const passed = effects.flatMap((it) => (it.type === 'microstep' ? [it.snapshot] : []));
   const results = [
     pathText([before, ...passed]),
     changesOf(before.context, after.context).join(', '),
-    ...effectTexts(effects),
+    ...childChangesOf(before, after, effects),
+    ...effectTexts(effects, after),
   ];
-  const isGuarded = before._nodes.some((state) => state.transitions.has(step.event.type));
+  const text = results.filter(Boolean).join('; ') || noChangeText(before, step.event, effects);
+  return `${causeText(step.event, delay)}: ${text}`;
+}
+
+function withPhrase(verb: string, snapshot: AnyMachineSnapshot): string {
+  const phrase = statePhrase(snapshot);
+  const hasOwnState = statesOf(snapshot) + fieldList(snapshot.context) !== '';
+  return hasOwnState ? `${verb} ${phrase}` : verb + phrase;
+}
+
+/** Says why the root, or the child for which the input is meant, has not changed. */
+function noChangeText(
+  root: AnyMachineSnapshot,
+  input: AnyEventObject,
+  effects: readonly Effect[],
+): string {
+  const { to = ROOT, event = input } = destinationOf(input) ?? {};
+  const child = machineAt(root, typeof to === 'number' ? to : to.$child);
+  const receiver = child === undefined ? root : asMachine(child.snapshot);
+  const isGuarded = receiver._nodes?.some((state) => state.transitions.has(event.type));
   const reason = isGuarded ? 'no guard passes' : 'ignored';
-  const states = statesOf(before);
-  const nothing = `${passed.length > 0 ? 'no change' : reason}${states && ` in ${states}`}`;
-  return `${causeText(step.event, delay)}: ${results.filter(Boolean).join('; ') || nothing}`;
+  const states = statesOf(receiver);
+  const text = effects.some((it) => 'transitions' in it) ? 'no change' : reason;
+  return `${child ? `${childName(child)}: ` : ''}${text}${states && ` in ${states}`}`;
+}
+
+/** Returns the child with this number, or the parent of a job. Undefined stands for the root. */
+function machineAt(root: AnyMachineSnapshot, number = ROOT): Child | undefined {
+  const child = childTableOf(root)?.byNumber.get(number);
+  return child?.kind === 'job' ? machineAt(root, child.parent) : child;
+}
+
+/** Describes each child that a step has changed, as in `order#A/payment: waiting → charging`. */
+export function childChangesOf(
+  before: AnyMachineSnapshot,
+  after: AnyMachineSnapshot,
+  effects: readonly Effect[],
+): string[] {
+  const steps = effects.filter((it) => it.type === 'childMicrostep');
+  const stepsOf = Map.groupBy(steps, ({ child }) => child.ref.$child);
+  const all = [...steps.map(({ child }) => child), ...childrenIn(before)];
+  return [...new Map(all.map((it) => [it.ref.$child, it]))].flatMap(([number, child]) => {
+    const [old, kept] = [before, after].map((it) => childTableOf(it)?.byNumber.get(number));
+    const { phase, snapshot: last } = kept ?? scopeOf(child.ref)?.dropped ?? child;
+    if (child.kind === 'job' || old?.phase === 'stopped') return [];
+    const passed = stepsOf.get(number) ?? [];
+    const snapshots = [...(old ? [old] : []), ...passed].map((it) => asMachine(it.snapshot));
+    const first = snapshots[0] as AnyMachineSnapshot;
+    const end = last.status === 'error' ? `throws ${valueText(last.error)}` : 'stops';
+    const parts = [
+      old === undefined && withPhrase('starts', first),
+      pathText(snapshots),
+      ...changesOf(first.context, asMachine(last).context),
+      phase === 'stopped' && last.status !== 'done' && end,
+    ].filter(Boolean);
+    return parts.length > 0 ? `${childName(child)}: ${parts.join(', ')}` : [];
+  });
 }
 
 /** Names the states that a step passes through, without the parallel regions that do not change. */
@@ -148,7 +238,7 @@ export function changesOf(before: unknown, after: object, path: readonly string[
   });
 }
 
-function effectTexts(effects: readonly Effect[]): string[] {
+function effectTexts(effects: readonly Effect[], after: AnyMachineSnapshot): string[] {
   const texts: string[] = [];
   for (const effect of effects) {
     if (effect.type === 'send') {
@@ -165,7 +255,10 @@ function effectTexts(effects: readonly Effect[]): string[] {
     } else if (effect.type === 'sendToInvoke') {
       texts.push(`sends ${eventText(effect.event)} to the invoke ${effect.invoke.id}`);
     } else if (effect.type === 'emit') texts.push(`emits ${eventText(effect.event)}`);
-    else if (effect.type === 'invoke') texts.push(`invokes ${invokeText(effect.invoke)}`);
+    else if (effect.type === 'invoke') {
+      const parent = machineAt(after, effect.invoke.child);
+      texts.push(`${parent ? `${childName(parent)} ` : ''}invokes ${invokeText(effect.invoke)}`);
+    }
   }
   return texts;
 }

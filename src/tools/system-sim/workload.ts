@@ -143,7 +143,8 @@ export class Workload {
     if (expiresAt < HORIZON_MICROS) this.#deadlines.set(instance, expiresAt);
     for (const effect of effects as readonly Effect[]) {
       if (effect.type !== 'setTimer' || effect.micros > HORIZON_MICROS) continue;
-      this.#deadlines.set(`${instance} ${effect.timer.event.type}`, sim.now + effect.micros);
+      const { event, owner, child = owner } = effect.timer;
+      this.#deadlines.set(`${instance} ${child} ${event.type}`, sim.now + effect.micros);
     }
   }
 

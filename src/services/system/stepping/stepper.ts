@@ -17,6 +17,7 @@ import { refusingUnknownDelays, watchDelays } from '../../../runtime/xstate/unkn
 import {
   type ChildRef,
   type ChildTable,
+  checkedSnapshotOf,
   childRefsIn,
   childTableOf,
   destinationOf,
@@ -204,6 +205,10 @@ export class MachineStepper {
   load(state: StepperState): void {
     this.snapshot = state.snapshot;
     this.work.load(state);
+    // `replaceData` may have given the scopes to the references of a later state.
+    for (const { ref } of childTableOf(state.snapshot)?.byNumber.values() ?? []) {
+      scopeOf(ref).ref = ref;
+    }
   }
 
   /** Replaces all data with an earlier copy of it. The timers and invokes keep running. */
@@ -275,6 +280,11 @@ export class MachineStepper {
 
   get #where(): string {
     return `the actor '${this.#options.name}'`;
+  }
+
+  /** The snapshot that `self` and the references to children read. */
+  get #visibleSnapshot(): AnyMachineSnapshot {
+    return checkedSnapshotOf(this.#options.name) ?? this.snapshot;
   }
 
   get #rootScope(): ActorScope {
@@ -399,7 +409,7 @@ export class MachineStepper {
       self: self as unknown as Peer,
       system,
       logger,
-      snapshot: () => this.snapshot,
+      snapshot: () => this.#visibleSnapshot,
       transition: (event) => this.#transition(event),
       perform: (action, owner) => this.#perform(action, owner),
       work: this.work,
@@ -584,7 +594,7 @@ export class MachineStepper {
       id: name,
       sessionId: name,
       system,
-      getSnapshot: () => this.#options.laterSnapshot?.() ?? this.snapshot,
+      getSnapshot: () => this.#options.laterSnapshot?.() ?? this.#visibleSnapshot,
       send: (event: AnyEventObject): void => {
         if (this.work.effects === undefined) this.#options.sendLate(event);
         else if (this.#tree !== undefined) this.#tree.sendToSelf(event);

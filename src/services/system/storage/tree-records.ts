@@ -16,7 +16,9 @@ import {
   type Child,
   type ChildRef,
   type ChildTable,
+  checkedSnapshotOf,
   childRefsIn,
+  childTableOf,
   defineHidden,
   jobSnapshot,
   ROOT,
@@ -153,11 +155,20 @@ export function attachChildren(
     const { version, fields } = record ?? {};
     byNumber.set(child.ref.$child, { ...child, snapshot, version, fields });
     const { src, systemId } = child;
-    defineHidden(child.ref, { src, systemId, getSnapshot: () => snapshot });
+    defineHidden(child.ref, {
+      src,
+      systemId,
+      getSnapshot: () => checkedCopyOf(child.ref) ?? snapshot,
+    });
   }
   root.children = Object.fromEntries(tree[1]);
   setChildTable(root, { byNumber, firstFree: tree[0] });
   return records;
+}
+
+function checkedCopyOf(ref: ChildRef): Snapshot | undefined {
+  const child = childTableOf(checkedSnapshotOf(ref.$peer))?.byNumber.get(ref.$child);
+  return child?.ref === ref ? child.snapshot : undefined;
 }
 
 function machineSnapshotOf(record: ChildMachineRecord, logic: unknown): AnyMachineSnapshot {

@@ -98,6 +98,7 @@ export class Attempt {
   readonly budget: Budget;
   readonly tools: RunTools;
   readonly coverage: Coverage;
+  readonly constants = new Constants();
   readonly sampled = new Set<SampledKind>();
   /** Whether a state has lost an abandoned invoke to `EQUAL_ORPHANS_MAX`. */
   hasLimitedOrphans = false;
@@ -118,7 +119,6 @@ export class Attempt {
   readonly #watched: NonNullable<RunTools['watched']>;
   readonly #withGlobals: WithGlobals;
   readonly #actions: ActionInterceptor;
-  readonly #constants = new Constants();
   #sampler = new Sampler({ salt: 0, choices: [] });
   #idOwner = '';
   #calls = 0;
@@ -201,7 +201,7 @@ export class Attempt {
     const untried: number[][] = [[]];
     for (const choices of untried) {
       const sample = { salt, choices };
-      const result = this.#constants.discover(() => {
+      const result = this.constants.discover(() => {
         this.#use(sample, ids);
         return run();
       });
@@ -239,7 +239,7 @@ export class Attempt {
   }
 
   keyOf(data: unknown, owner: string, order?: Order): string {
-    const key = fingerprint(data, owner, order, this.#constants);
+    const key = fingerprint(data, owner, order, this.constants);
     this.budget.spend('character', key.length);
     return key;
   }

@@ -1,17 +1,20 @@
 /**
  * Remembers the results of one check. A check reads only some fields of the contexts, so it sees
- * each context through getters. States share a result if they agree on each field read so far.
+ * each context through getters. States share a result if they agree on each field read so far,
+ * and on all children.
  */
 import type { AnyMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { historyOf } from '../../../runtime/xstate/snapshots.js';
 import { keyOf } from '../../../services/system/messaging/peers.js';
+import { copyChildrenOnRead } from '../child-copies.js';
 import { StableCopies } from '../snapshot-copy.js';
 import type { Attempt } from './attempt.js';
 import { Interned } from './fingerprint.js';
 import type { Local } from './local-steps.js';
 import type { MemberOrder } from './member-order.js';
 import { RowTable } from './row-table.js';
+import { treeDataOf } from './tree-data.js';
 
 /** The visible part of a member that does not exist. */
 const ABSENT = 0;
@@ -78,6 +81,11 @@ export class CheckMemo {
     return Object.fromEntries(families);
   }
 
+  /** The snapshot that the check gets of an actor or a member. */
+  snapshotAt(actors: readonly Seen[], address: string): AnyMachineSnapshot {
+    return this.#snapshotOf((actors[this.#attempt.names.indexOf(address)] as Seen).local);
+  }
+
   #snapshotOf(local: Local): AnyMachineSnapshot {
     return getOrAdd(this.#snapshots, local.view.id, () => this.#watched(local));
   }
@@ -116,6 +124,7 @@ export class CheckMemo {
         return fields.has(key) ? [key, context[key]] : key;
       });
     const data = [value, status, output, historyOf(view.snapshot), entries || [context]];
+    data.push(...treeDataOf(view.snapshot, this.#attempt));
     const part = this.#parts.of(this.#attempt.keyOf(data, ''), (id) => ABSENT + 1 + id);
     this.#partOfView.set(view.id, part);
     return part;
@@ -124,7 +133,7 @@ export class CheckMemo {
   /** As in the simulator, the check gets copies, so it may sort a list in place. */
   #watched({ actor, view: { snapshot } }: Local): AnyMachineSnapshot {
     const fields = this.#fieldsOf(actor);
-    const copyOf = (data: unknown): unknown => {
+    const copyOf = <T>(data: T): T => {
       const { work } = this.#copies;
       const copy = this.#copies.of(data);
       this.#attempt.budget.spend('character', 2 * (this.#copies.work - work));
@@ -140,7 +149,7 @@ export class CheckMemo {
       Object.defineProperty(context, key, { get, enumerable: true });
     }
     this.#attempt.hold();
-    return {
+    const watched = {
       ...snapshot,
       get context(): unknown {
         return isPlain(snapshot.context) ? context : copyOf(snapshot.context);
@@ -149,6 +158,8 @@ export class CheckMemo {
         return copyOf(snapshot.output);
       },
     } as AnyMachineSnapshot;
+    copyChildrenOnRead(watched, copyOf);
+    return watched;
   }
 }
 

@@ -3,17 +3,21 @@
  * and a check runs only once for each combination of the things that it can see.
  */
 
+import type { AnyActorLogic } from 'xstate';
 import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { visitObjects } from '../../../runtime/structured/visit-objects.js';
 import { messageOf } from '../../../runtime/support/errors.js';
-import type { SystemCheck } from '../../../services/system/define.js';
+import { isChildRef, withCheckedSnapshots } from '../../../services/system/child-table.js';
+import type { SystemActor, SystemCheck } from '../../../services/system/define.js';
+import { logicOf } from '../../../services/system/logics.js';
 import type { Invoke } from '../../../services/system/storage/records.js';
+import { isPromise } from '../../../services/system/supported.js';
 import { goalResult, runCheck } from '../../sim/run-check.js';
 import { actorOf } from '../families.js';
 import { firstMemory } from '../memory.js';
 import { ID_OWNERS } from '../random-ids.js';
-import { outcomeOf, StubCall } from '../stub-call.js';
+import { hasStub, missingStub, outcomeOf, StubCall } from '../stub-call.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { MEMBER_ORDERS } from './budget.js';
 import { CheckMemo, type Seen } from './check-memo.js';
@@ -59,6 +63,13 @@ interface Memory {
   readonly data: unknown;
   /** The number of the stubs' calls of `crypto` so far, from which their next id follows. */
   readonly idCount: number;
+}
+
+/** The search models only promises. `name` is that of the actor, the family or the member. */
+export function assertPromise(name: string, logic: AnyActorLogic, hasOnSnapshot: boolean): void {
+  if (isPromise(logic) && !hasOnSnapshot) return;
+  const what = hasOnSnapshot ? 'uses onSnapshot' : 'invokes a callback or an observable';
+  throw new UnsupportedModule(`'${name}' ${what}`);
 }
 
 export class CheckResults {
@@ -136,19 +147,26 @@ export class CheckResults {
 
   /** Call this with the state right after the step that starts the invoke, or its backoff. */
   jobOf(local: Local, at: number): Job | Backoff {
-    const { system, names } = this.#attempt;
+    const { system, names, specs } = this.#attempt;
     const { actor } = local;
+    const name = names[actor] as string;
     const invoke = [...local.state.invokes.keys()][at] as Invoke;
-    const timers = [...local.state.timers.values()];
+    const timers = [...local.state.timers.values()].filter(({ child }) => child === invoke.child);
     if (timers.some((it) => it.attempt === 'next' && it.invoke === invoke.id)) return BACKOFF;
+    if (invoke.child !== undefined && !invoke.isStub) {
+      const logic = logicOf((specs[actor] as SystemActor).machine, invoke) as AnyActorLogic;
+      assertPromise(name, logic, invoke.isSynced === true);
+      if (!hasStub(system, invoke)) throw new UnsupportedModule(missingStub(invoke, logic));
+    }
     // A stub cannot tell the attempts apart.
     const { attempt: _, ...request } = invoke;
     return this.#jobs.of(`${actor}${this.#attempt.keyOf(request, '')}`, (id) => {
       visitObjects(invoke.input, (object) => {
         if (!('getSnapshot' in object)) return;
-        throw new UnsupportedModule(`the input of the invoke '${invoke.id}' holds self`);
+        const held = isChildRef(object) ? 'a reference to a child' : 'self';
+        throw new UnsupportedModule(`the input of the invoke '${invoke.id}' holds ${held}`);
       });
-      const stub = new StubCall(system, names[actor] as string, invoke);
+      const stub = new StubCall(system, name, invoke);
       const job: Job = { kind: 'job', id, actor, stub, usesMemory: false, runs: new Map() };
       this.runStub(job, 0);
       return job;
@@ -261,7 +279,10 @@ export class CheckResults {
       });
     };
     const tools = this.#toolsWith(memory, { isDown, families: memo.familiesOf(actors, order) });
-    const result = attempt.check(`the check '${name}'`, () => check(snapshots, tools));
+    const result = withCheckedSnapshots(
+      (address) => memo.snapshotAt(actors, address),
+      () => attempt.check(`the check '${name}'`, () => check(snapshots, tools)),
+    );
     if (result instanceof Promise) result.catch(() => {});
     return result;
   }
@@ -301,6 +322,11 @@ export class CheckResults {
     const key = this.#attempt.keyOf(data, 'the memory', order);
     return this.memories.of(`${idCount} ${key}`, (id) => {
       this.#attempt.hold(key + key);
+      // A later child may take the number of this child, and the key could not tell them apart.
+      visitObjects(data, (object) => {
+        if (!isChildRef(object)) return;
+        throw new UnsupportedModule("the memory holds a reference to a child; keep the child's id");
+      });
       // The data may share parts with the copies of the snapshots, which later calls can change.
       return { id, data: copyData(data), idCount };
     }).id;

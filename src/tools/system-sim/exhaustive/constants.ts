@@ -9,7 +9,7 @@
  */
 
 /** The number of all frozen objects that are not constants. */
-const BY_VALUE = 0;
+export const BY_VALUE = 0;
 
 export class Constants {
   readonly #numbers = new WeakMap<object, number>();

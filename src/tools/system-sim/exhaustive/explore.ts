@@ -5,17 +5,18 @@
  */
 import type { AnyActorLogic } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
-import { catalogOf } from '../../../runtime/xstate/internals.js';
+import { catalogOf, kindOf } from '../../../runtime/xstate/internals.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
-import { invokesOf, isPromise } from '../../../services/system/supported.js';
+import { invokesOf } from '../../../services/system/supported.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
+import { placedMachines } from '../child-machines.js';
 import { type Counters, FACTS } from '../coverage.js';
-import { actorOf, specsOf } from '../families.js';
+import { actorOf } from '../families.js';
 import { allowsFault, hasLossyLinks } from '../faults.js';
 import type { RunTools } from '../system-run.js';
 import { Attempt, HiddenState, type Model } from './attempt.js';
 import { Budget, MEMBER_COLUMNS_MAX } from './budget.js';
-import { CheckResults } from './check-results.js';
+import { assertPromise, CheckResults } from './check-results.js';
 import { DeadMessages } from './dead-messages.js';
 import { type Exploration, type LoadReads, NOTHING_EXPLORED } from './exploration.js';
 import { UnsupportedModule } from './fingerprint.js';
@@ -73,13 +74,12 @@ export function explore(system: SystemDefinition, options: ExploreOptions = {}):
   }
 }
 
+/** A spawned callback or observable is refused when it starts. */
 function assertSupported(system: SystemDefinition): void {
-  for (const [name, { machine }] of specsOf(system)) {
+  for (const { machine, place } of placedMachines(system).filter((it) => it.isInvoked)) {
     for (const { src, onSnapshot } of invokesOf(machine)) {
       const logic = catalogOf(machine).get(String(src)) as AnyActorLogic;
-      if (isPromise(logic) && !onSnapshot) continue;
-      const what = onSnapshot ? 'uses onSnapshot' : 'invokes a callback or an observable';
-      throw new UnsupportedModule(`'${name}' ${what}`);
+      if (kindOf(logic) === 'job') assertPromise(place, logic, Boolean(onSnapshot));
     }
   }
 }

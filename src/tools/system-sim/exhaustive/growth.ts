@@ -1,5 +1,9 @@
 /** Names the data that keeps a search from finishing: the fields that have kept growing. */
+import type { AnyMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { childTableOf } from '../../../services/system/child-table.js';
+import { childrenIn, isMachineSnapshot } from '../child-copies.js';
+import { suggestedName } from '../stub-call.js';
 import { fingerprint } from './fingerprint.js';
 import type { Node } from './nodes.js';
 import type { Roster } from './roster.js';
@@ -14,14 +18,16 @@ export interface Found {
 export function growingFields(roster: Roster, early: Found, all: Found): string[] {
   const owners = new Map<string, string[]>();
   for (const [actor, name] of roster.names.slice(0, roster.firstMember).entries()) {
-    const contextsOf = ({ nodes }: Found): unknown[] => {
+    const [before, after] = [early, all].map(({ nodes }) => {
       const own = nodes.filter(
         ({ local }) => !local.isAbsent && roster.ownerOf(local.actor) === actor,
       );
-      return [...new Set(own.map(({ local }) => local.view.snapshot.context))];
-    };
-    for (const field of grownKeys(contextsOf(early), contextsOf(all))) {
-      getOrAdd(owners, field, () => []).push(name);
+      return contextsOf(name, new Set(own.map(({ local }) => local.view.snapshot)));
+    });
+    for (const [owner, contexts] of after ?? []) {
+      for (const field of grownKeys([...(before?.get(owner) ?? [])], [...contexts])) {
+        getOrAdd(owners, field, () => []).push(owner);
+      }
     }
   }
   const fields = [...owners].map(([field, actors]) => `'${field}' of ${actors.join(', ')}`);
@@ -30,8 +36,25 @@ export function growingFields(roster: Roster, early: Found, all: Found): string[
   return [...inMemory, ...grownKeys(early.nodes.map(countsOf), all.nodes.map(countsOf))];
 }
 
+/** The distinct contexts of an actor and of its child machines, by `order` or `order/item`. */
+function contextsOf(name: string, roots: Iterable<AnyMachineSnapshot>): Map<string, Set<unknown>> {
+  const contexts = new Map<string, Set<unknown>>();
+  for (const root of roots) {
+    getOrAdd(contexts, name, () => new Set()).add(root.context);
+    for (const { src, ref, snapshot } of childrenIn(root)) {
+      if (!isMachineSnapshot(snapshot)) continue;
+      const owner = `${name}/${suggestedName({ id: ref.id, src: src ?? snapshot.machine.id })}`;
+      getOrAdd(contexts, owner, () => new Set()).add(snapshot.context);
+    }
+  }
+  return contexts;
+}
+
 function countsOf({ inbox, orphans, local }: Node): Record<string, number> {
+  const { byNumber, firstFree = 0 } = childTableOf(local.view.snapshot) ?? {};
   return {
+    'the number of children': byNumber?.size ?? 0,
+    'the number of children whose references were sent': firstFree,
     'the number of messages in flight': inbox.length,
     'the number of abandoned invokes': orphans.length,
     'the number of random ids': local.idCount,

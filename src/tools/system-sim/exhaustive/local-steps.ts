@@ -6,8 +6,7 @@ import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
-import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
-import { childTableOf } from '../../../services/system/child-table.js';
+import { defineHidden } from '../../../services/system/child-table.js';
 import type { SystemFamily } from '../../../services/system/define.js';
 import { APPLICATION } from '../../../services/system/messaging/addresses.js';
 import {
@@ -41,6 +40,7 @@ import {
   type Timer,
 } from '../../../services/system/storage/records.js';
 import { isHistoryEvent } from '../call-history.js';
+import { copyOfTree } from '../child-copies.js';
 import { EPOCH_MS } from '../clock.js';
 import { simulatedNames } from '../families.js';
 import { hasStub } from '../stub-call.js';
@@ -50,6 +50,7 @@ import type { Attempt, Sampled } from './attempt.js';
 import { Interned, UnsupportedModule } from './fingerprint.js';
 import { linkKindOf, type Message } from './links.js';
 import { numberOfRequest } from './path.js';
+import { machineDataOf, treeDataOf } from './tree-data.js';
 
 /** The part of a local state that the checks see. */
 export interface View {
@@ -350,10 +351,11 @@ export class LocalSteps {
     switch (input.kind) {
       case 'message': {
         const event = eventOf(input.payload);
-        if (stepper.snapshot.status === 'done') {
-          this.#attempt.coverage.noteIgnored(names[actor] as string, event.type);
+        if (stepper.snapshot.status !== 'done' && !stepper.isForStoppedChild(event)) {
+          return step(withSender(event, names[input.from] as string));
         }
-        return step(withSender(event, names[input.from] as string));
+        this.#attempt.coverage.noteIgnored(names[actor] as string, event);
+        return [];
       }
       case 'request': {
         if (input.as === 'create') return [];
@@ -398,9 +400,6 @@ export class LocalSteps {
   }
 
   #localOf(actor: number, stepper: MachineStepper, randomSteps: number): Local {
-    if (childTableOf(stepper.snapshot) !== undefined) {
-      throw new UnsupportedModule(`'${this.#attempt.names[actor]}' has children`);
-    }
     // This copies new errors, and throws if the actor cannot store its state.
     if (this.#specOf(actor).persist) stepper.encode(stepper.state);
     const state = stepper.save();
@@ -409,7 +408,7 @@ export class LocalSteps {
     const keyCount = this.#keyCount;
     return this.locals.of(`${randomSteps} ${idCount} ${keyCount} ${key}`, (id) => {
       const { snapshot } = state;
-      const viewKey = `${actor}${this.#attempt.keyOf(dataOf(snapshot), '')}`;
+      const viewKey = `${actor}${this.#attempt.keyOf(this.#dataOf(snapshot), '')}`;
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
       this.#attempt.hold(key + viewKey);
       const askers = `${this.#attempt.names[actor]} ${key}`.match(ASKER) ?? [];
@@ -435,13 +434,19 @@ export class LocalSteps {
 
   #keyOf(actor: number, { snapshot, timers, invokes }: StepperState): string {
     const pending = Array.from(timers.values(), (timer) => {
-      const { event, id, to, invoke, isCancellable, mayCreate = true, input } = timer;
+      const { event, id, to, invoke, isCancellable, mayCreate = true, input, owner, child } = timer;
       // Each delay of a state has one constant event.
       const isAfter = id === event.type && id.startsWith('xstate.after.');
-      return [isAfter || event, id, to, invoke, isCancellable, mayCreate, input];
+      const children = (owner ?? child) === undefined ? [] : [owner, child];
+      return [isAfter || event, id, to, invoke, isCancellable, mayCreate, input, ...children];
     });
-    const data = [dataOf(snapshot), pending, [...invokes.keys()]];
+    // The copy of an invoke lacks its hidden `logic`, which the data of its child has too.
+    const data = [this.#dataOf(snapshot), pending, Array.from(invokes.keys(), (it) => ({ ...it }))];
     return `${actor}${this.#attempt.keyOf(data, `the state of '${this.#attempt.names[actor]}'`)}`;
+  }
+
+  #dataOf(snapshot: AnyMachineSnapshot): unknown[] {
+    return [...machineDataOf(snapshot), ...treeDataOf(snapshot, this.#attempt)];
   }
 
   /** Without changes in place, steps share their data, which keeps its identity as on threads. */
@@ -454,10 +459,14 @@ export class LocalSteps {
     for (const [name, it] of timers) {
       timerCopies.set(name, { ...it, event: copy(it.event), input: copy(it.input) });
     }
+    const copyInvoke = (invoke: Invoke): Invoke =>
+      invoke.logic === undefined
+        ? copy(invoke)
+        : defineHidden(copy(invoke), { logic: invoke.logic });
     return {
-      snapshot: changesInPlace ? { ...snapshot, context: copy(snapshot.context) } : snapshot,
+      snapshot: changesInPlace ? copyOfTree(snapshot, copy) : snapshot,
       timers: timerCopies,
-      invokes: new Map(Array.from(invokes, ([invoke, child]) => [copy(invoke), child])),
+      invokes: new Map(Array.from(invokes, ([invoke, child]) => [copyInvoke(invoke), child])),
     };
   }
 }
@@ -486,11 +495,6 @@ function keyOfInput(input: Input): string | number {
 
 function stoppedState(): StepperState {
   return { snapshot: undefined as never, timers: new Map(), invokes: new Map() };
-}
-
-function dataOf(snapshot: AnyMachineSnapshot): unknown[] {
-  const { value, context, status, output, _nodes: states } = snapshot;
-  return [JSON.stringify(value), context, status, output, historyOf(snapshot), orderOf(states)];
 }
 
 function eventOf(payload: Uint8Array): AnyEventObject {

@@ -8,6 +8,9 @@
  * state (`local-steps.ts`), whether it is up, its timers and invokes, and the messages in flight to
  * it (`links.ts`). Equal parts are one object with a number, so a state is a row of integers.
  *
+ * An actor's children belong to its local state (`tree-data.ts`), and their timers and invokes to
+ * its node. A new child takes the lowest free number, so replacing a child does not add a state.
+ *
  * A family has a node without a machine, and so has each member that does not exist. When a move
  * sends to a member without a node, the search starts again with wider rows (`explore.ts`). It
  * reports no bound in between, so no finished bound lacks a member.

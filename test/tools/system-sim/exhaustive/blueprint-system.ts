@@ -41,7 +41,7 @@ export function blueprintSystem(
   blueprint: Blueprint,
   isAllowed: (situation: string) => boolean,
 ): SystemDefinition {
-  const { feature, membersMax, expiry, outside, retries, lossy = true } = blueprint;
+  const { feature, membersMax, expiry, outside, retries, lossy = true, depth = 0 } = blueprint;
   const [member] = blueprint.actors.filter(({ isMember }) => isMember);
   const specOf = (plan: ActorPlan, at: number) => {
     const { persist = false, keepDeadlines = false } = plan;
@@ -53,7 +53,7 @@ export function blueprintSystem(
     });
     const hasRetries = retries && plan.states.some(({ invoke }) => invoke);
     const options = hasRetries && { retries: { work: retryOptionsOf(retries) } };
-    return { machine, persist, keepDeadlines, ...options };
+    return { machine: nested(machine, depth), persist, keepDeadlines, ...options };
   };
   const actors = blueprint.actors.flatMap((it, at) =>
     it.isMember ? [] : [[it.name, specOf(it, at)]],
@@ -75,6 +75,29 @@ export function blueprintSystem(
     invariant: checkOf(blueprint, isAllowed),
   };
   return defineSystem(config);
+}
+
+/** Returns an ancestor that behaves like the machine. The levels take turns to spawn and invoke. */
+function nested(inner: unknown, depth: number): unknown {
+  if (depth === 0) return inner;
+  const spawns = depth % 2 === 1;
+  const on = { 'xstate.done.actor.inner': 'done', '*': { actions: x.forwardTo('inner') } };
+  const keptRef = ({ context, self }: any) => context.inner ?? self.getSnapshot().children.inner;
+  const parent = x.setup({ actors: { inner } }).createMachine({
+    context: ({ spawn }: any) => (spawns ? { inner: spawn('inner', { id: 'inner' }) } : {}),
+    initial: 'running',
+    // A final machine has no `children`, so it keeps the reference.
+    states: { running: { on }, done: { type: 'final', entry: x.assign({ inner: keptRef }) } },
+    invoke: spawns ? [] : { id: 'inner', src: 'inner' },
+  });
+  return nested(parent, depth - 1);
+}
+
+/** Returns the snapshot of the machine that `nested` has wrapped. */
+function innermost(snapshot: any, depth: number): any {
+  if (depth === 0 || snapshot === undefined) return snapshot;
+  const ref = snapshot.context.inner ?? snapshot.children.inner;
+  return innermost(ref.getSnapshot(), depth - 1);
 }
 
 function retryOptionsOf(retries: NonNullable<Blueprint['retries']>): object {
@@ -115,10 +138,11 @@ function requestsOf({ actors, requests = [] }: Blueprint): object {
 export function checkOf(blueprint: Blueprint, test: (situation: string) => boolean): SystemCheck {
   return (named: any, { memory, isDown, families }: any): boolean => {
     const snapshots = { ...named, ...Object.fromEntries(families[FAMILY] ?? []) };
+    const snapshotOf = (name: string) => innermost(snapshots[name], blueprint.depth ?? 0);
     const views = blueprint.actors.map(({ name }) => ({
-      state: Number(snapshots[name]?.value.slice(1) ?? -1),
+      state: Number(snapshotOf(name)?.value.slice(1) ?? -1),
       get count(): number {
-        return snapshots[name].context.count;
+        return snapshotOf(name).context.count;
       },
       get isDown(): boolean {
         return isDown(addressOf(blueprint, name));

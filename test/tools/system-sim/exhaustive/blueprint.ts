@@ -106,6 +106,8 @@ export interface Blueprint {
   readonly noted?: readonly string[];
   readonly requests?: readonly (SendPlan & { readonly times?: number })[];
   readonly membersMax?: number;
+  /** Each machine is a child at this depth, and its ancestors forward all events to it. */
+  readonly depth?: number;
   /** The family's `expireAfterMs`, in ticks. */
   readonly expiry?: number;
   /** A situation with these facts fails `within`. */

@@ -10,7 +10,14 @@ import { Nodes } from '../../../../src/tools/system-sim/exhaustive/nodes.js';
 import { Roster } from '../../../../src/tools/system-sim/exhaustive/roster.js';
 import { JUMP_MICROS } from '../../../../src/tools/system-sim/exhaustive/state.js';
 import { Transitions } from '../../../../src/tools/system-sim/exhaustive/transitions.js';
-import { firstOrRest, HAS_REPEATS, scaledTest, seedsFrom, test } from '../../../repeats.js';
+import {
+  firstOrRest,
+  HAS_REPEATS,
+  isSelected,
+  scaledTest,
+  seedsFrom,
+  test,
+} from '../../../repeats.js';
 import { rotation } from '../../../rotation.js';
 import {
   FAULT_FIELDS,
@@ -73,6 +80,19 @@ scaledTest('generated systems: the searches also agree on reliable and mixed lin
     for (const seed of seedsOf({ system: 1, extended: 20 })) {
       const blueprint = withReliableLinks(generateWith(feature, seed), seed);
       t.same(compareSearches(blueprint, seed).disagreements, [], `${feature}, seed ${seed}`);
+    }
+  }
+});
+
+scaledTest('generated systems: the searches also agree if the machines are children', async (t) => {
+  // The events that a child emits have no listener, so a child cannot be a client.
+  for (const [at, feature] of FEATURES.filter((it) => it !== 'calls').entries()) {
+    for (const seed of isSelected(feature, ['inPlace', 'restarts']) ? [1, 2] : []) {
+      const flat = generateWith(feature, seed);
+      const linked = at % 3 === 0 ? withReliableLinks(flat, seed) : flat;
+      const blueprint = { ...linked, depth: 1 + ((at + seed) % 2) };
+      t.same(compareSearches(blueprint, seed).disagreements, [], `${feature}, seed ${seed}`);
+      if (feature === 'retries') t.same(await compareWithEngine(blueprint, seed), []);
     }
   }
 });
