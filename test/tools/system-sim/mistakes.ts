@@ -45,6 +45,12 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
       step: /\(after 900000\): holding → soldOut.*a hold is unpaid/,
     },
   },
+  'examples/fulfilment.ts': {
+    'an item does not wait for its reservation': {
+      edit: ['{ actions: assign({ isCancelled: true }) }', "'released'"],
+      step: /order#A\/\w+: reserving → released.*not compensated/,
+    },
+  },
   'examples/paxos.ts': {
     'a proposer keeps its own value': {
       edit: [", 'adoptValue']", ']'],

@@ -17,6 +17,7 @@ const TWO_PHASE_COMMIT = 'examples/two-phase-commit.ts';
 const ABD = `${FIXTURES}/abd.js`;
 const MUTEX = `${FIXTURES}/lamport-mutex.js`;
 const CHECKOUT = 'examples/checkout.ts';
+const FULFILMENT = 'examples/fulfilment.ts';
 const SHOP = 'docs/guides/actor-applications.md';
 const LEASE = `${FIXTURES}/lease.js`;
 
@@ -96,6 +97,18 @@ test("goals: with the order's id as its key, no payment follows a decline", asyn
 repeatTest("goals: Lamport's mutual exclusion finishes for clocks up to 6", async (t) => {
   const result = explore(await loadSystem(t, MUTEX), { budget: 5 });
   t.has(result, { end: 'finished', unconfirmed: 0, hasWithin: true, sampled: [] });
+});
+
+repeatTest('goals: the fulfilment completes, and its mistake is found', async (t) => {
+  const system = await loadSystem(t, FULFILMENT);
+  const conditions = Object.keys(system.sometimes ?? {});
+  const result = explore(system, { conditions });
+  t.has(result, { end: 'finished', unconfirmed: 0, triedRecovery: 'all' });
+  t.same(result.reached.toSorted(), conditions);
+  const [mistake] = Object.values(MISTAKES[FULFILMENT] ?? {});
+  const broken = await loadSystem(t, FULFILMENT, mistake?.edit);
+  const config = { ...broken, lossy: false, faults: { crash: true, delay: true } };
+  t.match(replayed(config, explore(broken).path ?? ''), /not compensated/);
 });
 
 const CHECKOUT_FAILURES = {
