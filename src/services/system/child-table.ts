@@ -33,7 +33,7 @@ export interface ChildRef extends Peer {
   readonly id: string;
   /**
    * Tells the child from earlier ones with its number and id, even in another incarnation of the
-   * actor. The exhaustive search has no keys, because they would make its states infinite.
+   * actor. The exhaustive search changes the key only for a new incarnation, to stay finite.
    */
   $key?: string;
 }

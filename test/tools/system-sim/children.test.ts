@@ -159,6 +159,24 @@ test('children: a reply reaches the child that has asked, and a story shows its 
   t.has(search({ actors }), { untaken: [], unsent: [] });
 });
 
+test('children: a reply does not reach the child of a later incarnation', async (t) => {
+  const child = x.createMachine({
+    context: { n: 0 },
+    entry: x.sendTo(peer('b'), ({ self }: any) => ({ type: 'ask', self })),
+    on: { reply: { actions: increment } },
+  });
+  const reply = x.sendTo(({ event }: any) => event.self, { type: 'reply' });
+  const actors = {
+    a: { machine: withActors({ child }, { invoke: { id: 'kid', src: 'child' } }) },
+    b: actorOf({ on: { ask: { actions: reply } } }),
+  };
+  const counts = new Set<number>();
+  const invariant = ({ a }: any) => void counts.add(a.children.kid.getSnapshot().context.n);
+  const config = { actors, invariant, faults: { crash: ['a'], delay: true } };
+  t.has(explored(config, { boundMax: 3 }), { bound: 3, unconfirmed: 0 });
+  t.same([...counts], [0, 1]);
+});
+
 test('children: the search tries each result of a stub that replaces a machine', async (t) => {
   const onDone = { target: 'done', actions: x.assign({ n: ({ event }: any) => event.output }) };
   const states = { open: { invoke: { src: 'payment', onDone } }, done: {} };

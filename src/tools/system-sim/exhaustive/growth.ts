@@ -54,7 +54,7 @@ function countsOf({ inbox, orphans, local }: Node): Record<string, number> {
   const { byNumber, firstFree = 0 } = childTableOf(local.view.snapshot) ?? {};
   return {
     'the number of children': byNumber?.size ?? 0,
-    'the number of children whose references were sent': firstFree,
+    'the number of children whose references were sent': firstFree + local.senderCount,
     'the number of messages in flight': inbox.length,
     'the number of abandoned invokes': orphans.length,
     'the number of random ids': local.idCount,

@@ -6,7 +6,7 @@ import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
-import { defineHidden } from '../../../services/system/child-table.js';
+import { childTableOf, defineHidden } from '../../../services/system/child-table.js';
 import type { SystemFamily } from '../../../services/system/define.js';
 import { APPLICATION } from '../../../services/system/messaging/addresses.js';
 import {
@@ -73,6 +73,8 @@ export interface Local {
   readonly idCount: number;
   /** With `readsKeys`, the number of the actor's invokes so far, which its next key includes. */
   readonly keyCount: number;
+  /** The number of the actor's incarnations so far that have sent a reference to a child. */
+  readonly senderCount: number;
   readonly view: View;
   readonly state: StepperState;
   /** The known results of its inputs. */
@@ -133,7 +135,7 @@ export interface Outcome {
 /** The sender of an ask. In the key of a member, its `#` is escaped. */
 const ASKER = new RegExp(`${APPLICATION}(#|%23)\\d+`, 'g');
 const NO_EFFECTS = { sends: [], calls: [], timers: [], invokes: [] };
-const NO_COUNTS = { randomSteps: 0, idCount: 0, keyCount: 0 };
+const NO_COUNTS = { randomSteps: 0, idCount: 0, keyCount: 0, senderCount: 0 };
 const THROWN: Outcome = { ...NO_EFFECTS, key: '', local: undefined };
 
 export const START = { kind: 'start', overdue: [] } as const;
@@ -158,6 +160,8 @@ export class LocalSteps {
   readonly #repeatedAskers: ReadonlySet<Address>;
   /** `Local.keyCount` of the running step. */
   #keyCount = 0;
+  /** `Local.senderCount` without the incarnation of the running step. */
+  #earlierSenders = 0;
 
   constructor(attempt: Attempt) {
     this.#attempt = attempt;
@@ -197,11 +201,11 @@ export class LocalSteps {
   }
 
   /** The state without a machine. A removed member keeps its counts, so that no id repeats. */
-  absent(actor: number, { randomSteps, idCount, keyCount } = NO_COUNTS): Local {
+  absent(actor: number, { randomSteps, idCount, keyCount, senderCount } = NO_COUNTS): Local {
     const key = `${actor} absent`;
-    return this.locals.of(`${randomSteps} ${idCount} ${keyCount} ${key}`, (id) => {
+    return this.locals.of(`${randomSteps} ${idCount} ${keyCount} ${senderCount} ${key}`, (id) => {
       const view = this.#views.of(key, (viewId) => ({ id: viewId, snapshot: undefined as never }));
-      const counts = { randomSteps, idCount, keyCount };
+      const counts = { randomSteps, idCount, keyCount, senderCount };
       const state = stoppedState();
       return { id, actor, key, isAbsent: true, ...counts, view, state, outcomes: new Map() };
     });
@@ -236,7 +240,9 @@ export class LocalSteps {
       const sendLate = (): never => {
         throw new UnsupportedModule(`'${name}' uses self.send() outside of its steps`);
       };
-      return new MachineStepper({ name, spec: this.#specOf(actor), host: this.#host, sendLate });
+      // An incarnation never reuses the number of a sent child, so its children can share a key.
+      const host = { ...this.#host, newChildKey: () => `${name} ${this.#earlierSenders}` };
+      return new MachineStepper({ name, spec: this.#specOf(actor), host, sendLate });
     });
   }
 
@@ -273,6 +279,8 @@ export class LocalSteps {
     const isFresh =
       local === undefined || local.isAbsent || (input.kind === 'start' && !spec.persist);
     this.#keyCount = local?.keyCount ?? 0;
+    this.#earlierSenders =
+      (local?.senderCount ?? 0) - Number(!isFresh && hasSentChild(local.state));
     const isLoaded = !isFresh && input.kind !== 'start';
     stepper.load(isLoaded ? this.#copyOf(local.state) : stoppedState());
     if (!isFresh && input.kind === 'start') this.#restore(actor, local.state, input.overdue);
@@ -406,7 +414,8 @@ export class LocalSteps {
     const key = this.#keyOf(actor, state);
     const { idCount } = this.#attempt;
     const keyCount = this.#keyCount;
-    return this.locals.of(`${randomSteps} ${idCount} ${keyCount} ${key}`, (id) => {
+    const senderCount = this.#earlierSenders + Number(hasSentChild(state));
+    return this.locals.of(`${randomSteps} ${idCount} ${keyCount} ${senderCount} ${key}`, (id) => {
       const { snapshot } = state;
       const viewKey = `${actor}${this.#attempt.keyOf(this.#dataOf(snapshot), '')}`;
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
@@ -415,7 +424,7 @@ export class LocalSteps {
       this.#attempt.hasStoredAsker ||= askers.some((it) =>
         this.#repeatedAskers.has(decodeURIComponent(it)),
       );
-      const counts = { randomSteps, idCount, keyCount };
+      const counts = { randomSteps, idCount, keyCount, senderCount };
       const micros = Math.ceil(1000 * (this.#specOf(actor).expireAfterMs ?? Infinity));
       const expiry = snapshot.status === 'done' && micros < DELAY_MICROS_MAX ? micros : undefined;
       return {
@@ -491,6 +500,10 @@ function keyOfInput(input: Input): string | number {
   if (input.kind === 'start')
     return `start ${input.overdue} ${input.creator ? keyOfInput(input.creator) : ''}`;
   return input.kind === 'timer' ? -1 - input.at : `settle ${input.at} ${input.result.id}`;
+}
+
+function hasSentChild({ snapshot }: StepperState): boolean {
+  return (childTableOf(snapshot)?.firstFree ?? 1) > 1;
 }
 
 function stoppedState(): StepperState {
