@@ -62,6 +62,7 @@ export const EXCEPTIONS = [
     files: [
       'src/services/durable/instance/local-state.ts',
       'src/services/durable/record/history.ts',
+      'src/runtime/history/history-step.ts',
       'src/runtime/structured/structured-reader.ts',
       'src/runtime/structured/structured-writer.ts',
     ],

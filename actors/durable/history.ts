@@ -1,9 +1,8 @@
 /** The creation time, the update time and the recent steps of a stored instance. */
 import { ByteReader } from '../codec/bytes.js';
 import { amount, type Schema, struct, u32, view } from '../codec/schema.js';
+import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX } from '../history-limits.js';
 import {
-  HISTORY_BYTES_MAX,
-  HISTORY_STEPS_MAX,
   type HistoryChange,
   type RequestOf,
   STEP,

@@ -39,10 +39,6 @@ export function isMarkedKey(key: string): boolean {
 /** The digest of a key whose event is not recorded. It matches every event. */
 export const ANY_EVENT = 0;
 
-/** A shard lowers the limits that a commit sets for a history to these values. */
-export const HISTORY_STEPS_MAX = 10_000;
-export const HISTORY_BYTES_MAX = 1024 * 1024;
-
 /** The key of an instance. A machine's name contains no slash. */
 export function keyOf(machine: string, id: string): string {
   return `${machine}/${id}`;

@@ -41,11 +41,8 @@ export type {
 export type { InstanceTimes } from '../services/durable/api/stored-instances.js';
 export type { Migrate, StatePath, StoredState } from '../services/durable/definition.js';
 export type { MachineOptions, Machines } from '../services/durable/options.js';
-export type {
-  CommittedStep,
-  HistoryOptions,
-  HistoryStep,
-} from '../services/durable/record/history.js';
+export type { HistoryOptions, HistoryStep } from '../runtime/history/history-step.js';
+export type { CommittedStep } from '../services/durable/record/history.js';
 export { instanceRef, isShutdown } from '../services/durable/references.js';
 export { durableScenario } from '../tools/durable-sim/scenario.js';
 export type {

@@ -28,7 +28,7 @@ const RELEASED_RULES = `
 
 /** Input beyond them is refused. A small value would only refuse the simulator's workload. */
 const INPUT_LIMITS = `
-  actors/durable/protocol.ts HISTORY_BYTES_MAX HISTORY_STEPS_MAX
+  actors/history-limits.ts HISTORY_BYTES_MAX HISTORY_STEPS_MAX
   actors/kv/commands.ts VALUE_BYTES_MAX
   actors/kv/entry-commands.ts KEYS_MAX
   actors/kv/revision-counter.ts EPOCHS_MAX
@@ -132,8 +132,10 @@ const DIAGNOSTICS = `
   src/runtime/support/long-task.ts STEPS_PER_REPORT
   src/runtime/support/misspelt.ts LENGTH_MIN WARNINGS_MAX
   src/runtime/trace/record.ts limit
-  src/services/durable/record/history.ts maxBytes maxSteps
+  src/runtime/history/history-step.ts maxBytes maxSteps
+  src/runtime/history/step-recorder.ts ERROR_CHARS_MAX
   src/services/durable/record/header.ts ERROR_CHARS_MAX
+  src/services/system/history/step-log.ts STEP_CHILDREN_MAX
   src/services/durable/record/values.ts WARNINGS_MAX
   src/services/durable/xstate/jobs.ts RETRY_ERROR_CHARS_MAX
   src/services/mapreduce/output-line.ts QUOTED_UNITS_MAX

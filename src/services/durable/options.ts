@@ -1,6 +1,6 @@
 /** The options of durable statecharts, and the validation of options and arguments. */
 import type { AnyActorLogic, AnyEventObject, AnyStateMachine } from 'xstate';
-import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX, keyOf } from '../../../actors/durable/protocol.js';
+import { keyOf } from '../../../actors/durable/protocol.js';
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
@@ -14,7 +14,8 @@ import { catalogOf, isMachine, machinesIn } from '../../runtime/xstate/internals
 import type { Definition, Migrate } from './definition.js';
 import type { HostSettings } from './ports.js';
 import type { Creation } from './record/address.js';
-import { type CommittedStep, DEFAULT_HISTORY, type HistoryOptions } from './record/history.js';
+import { type HistoryOptions, historyOptionsOf } from '../../runtime/history/history-step.js';
+import type { CommittedStep } from './record/history.js';
 import { copyOf, warnOnce } from './record/values.js';
 import { constantsOf } from './xstate/adapter.js';
 import { hasPlainActions } from './xstate/declared-actions.js';
@@ -160,7 +161,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
     definitions,
     expireAfterMs: expiriesOf('expireAfterMs', options),
     expireFailedAfterMs: expiriesOf('expireFailedAfterMs', options),
-    history: historyOf(options.history ?? false),
+    history: historyOptionsOf(options.history ?? false),
     concurrency: concurrencyOf(options.concurrency ?? {}, actors),
     retries: retriesOf(options.retries ?? {}, actors),
     upgradesPerSecond: integer('upgradesPerSecond', options.upgradesPerSecond ?? 1_000, 1, 100_000),
@@ -216,26 +217,6 @@ export function warnOfPlainActions({ definitions, repeatActions }: HostSettings)
       'you call retry() or skip().',
     'CONCLAVE_REPEAT_ACTIONS',
   );
-}
-
-function historyOf(option: boolean | HistoryOptions): HostSettings['history'] {
-  if (option === false) return undefined;
-  const given: HistoryOptions = option === true ? {} : option;
-  if (typeof given !== 'object' || Array.isArray(option)) {
-    throw usage('history must be a boolean, or an object such as { maxSteps: 100 }');
-  }
-  checkOptions('history', given, { maxSteps: 0, maxBytes: 0, eventData: 0 });
-  const {
-    maxSteps = DEFAULT_HISTORY.maxSteps,
-    maxBytes = DEFAULT_HISTORY.maxBytes,
-    eventData = DEFAULT_HISTORY.eventData,
-  } = given;
-  if (typeof eventData !== 'boolean') throw usage('history.eventData must be a boolean');
-  return {
-    maxSteps: integer('history.maxSteps', maxSteps, 1, HISTORY_STEPS_MAX),
-    maxBytes: integer('history.maxBytes', maxBytes, 1024, HISTORY_BYTES_MAX),
-    eventData,
-  };
 }
 
 function concurrencyOf(

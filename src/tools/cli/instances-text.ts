@@ -32,7 +32,8 @@ import {
   runnable,
   suspensionOf,
 } from '../../services/durable/record/header.js';
-import { type HistoryStep, readableJson } from '../../services/durable/record/history.js';
+import { type HistoryStep } from '../../runtime/history/history-step.js';
+import { readableJson } from '../../services/durable/record/history.js';
 import { eventTypeOf } from '../../services/durable/xstate/actor-tree.js';
 import {
   contentsOf,

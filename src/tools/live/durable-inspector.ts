@@ -10,11 +10,8 @@ import type { DurableRef } from '../../services/durable/api/durable-ref.js';
 import type { InstanceTimes } from '../../services/durable/api/stored-instances.js';
 import { describeRetry } from '../../services/durable/definition.js';
 import type { Machines } from '../../services/durable/options.js';
-import {
-  type HistoryStep,
-  placeholderOf,
-  readableJson,
-} from '../../services/durable/record/history.js';
+import { type HistoryStep } from '../../runtime/history/history-step.js';
+import { placeholderOf, readableJson } from '../../services/durable/record/history.js';
 import { replaced } from '../../services/durable/record/values.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
 import { drawnModel } from '../charts/drawn-model.js';

@@ -7,7 +7,7 @@ import {
   targetsOf,
 } from '../../runtime/chart-model/model.js';
 import { activePaths, isWithin } from '../../runtime/chart-model/paths.js';
-import type { HistoryStep } from '../../services/durable/record/history.js';
+import type { HistoryStep } from '../../runtime/history/history-step.js';
 import type { Overview, OverviewArrow } from '../charts/overview.js';
 import type { ShownStep } from '../viz/live/durable-protocol.js';
 

@@ -11,8 +11,6 @@ import {
   DEPLOYS_KEY,
   HANDED_OVER,
   HISTORY,
-  HISTORY_BYTES_MAX,
-  HISTORY_STEPS_MAX,
   LEAVE,
   LIST,
   machineOf,
@@ -21,6 +19,7 @@ import {
   TRACKED_LIST,
   UNRECORDED_UPDATE,
 } from '../../../actors/durable/protocol.js';
+import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX } from '../../../actors/history-limits.js';
 import { withLimitValues } from '../../limit-values.js';
 import { checkSeeds, runRandomActions } from '../../seeds.js';
 import {

@@ -37,7 +37,7 @@ import {
   stateOf,
   suspensionOf,
 } from '../record/header.js';
-import type { HistoryStep } from '../record/history.js';
+import type { HistoryStep } from '../../../runtime/history/history-step.js';
 import { copyOf } from '../record/values.js';
 import { promiseRetriesOf } from '../xstate/record.js';
 import { deadlineOf, isSetAside } from '../xstate/timers.js';

@@ -3,7 +3,7 @@
  * checks use the generator's description of each release, and none of the product's comparisons.
  */
 import type { StateValue } from 'xstate';
-import type { HistoryStep } from '../../../../src/services/durable/record/history.js';
+import type { HistoryStep } from '../../../../src/runtime/history/history-step.js';
 import type { History } from './history.js';
 import {
   activeStatesOf,

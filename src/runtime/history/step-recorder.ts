@@ -1,20 +1,21 @@
-/** Records the steps of one commit for the instance's history, in the format of `history.ts`. */
+/** Records the steps of one commit or write, in the format of `history-step.ts`. */
 import type { AnyEventObject, AnyTransitionDefinition, StateValue } from 'xstate';
-import type { HistoryChange } from '../../../../actors/durable/protocol.js';
-import { getOrAdd } from '../../../../actors/get-or-add.js';
-import { pathOf } from '../../../runtime/chart-model/paths.js';
-import { ERROR_CHARS_MAX } from '../record/header.js';
-import {
-  type HistoryOptions,
-  type HistoryStep,
-  readableJson,
-  type StepDetails,
-  type StoredTransition,
-} from '../record/history.js';
-import type { Snapshot } from './adapter.js';
+import { briefBytes } from '../../../actors/codec/bytes.js';
+import { getOrAdd } from '../../../actors/get-or-add.js';
+import { pathOf } from '../chart-model/paths.js';
+import type { Snapshot } from '../xstate/internals.js';
+import type {
+  HistoryOptions,
+  HistoryStep,
+  JsonReplacer,
+  StepDetails,
+  StoredTransition,
+} from './history-step.js';
 
+const ERROR_CHARS_MAX = 2_000;
 /** A step is truncated above this share of `maxBytes`, so that it cannot evict all other steps. */
 const STEP_SHARE_MAX = 1 / 4;
+const encoder = new TextEncoder();
 const encodedTransitions = new WeakMap<AnyTransitionDefinition, EncodedTransition>();
 
 interface EncodedTransition {
@@ -23,11 +24,11 @@ interface EncodedTransition {
   /** The JSON texts of its source and its first target, separated by a comma. */
   readonly statesText: string;
   /** By source, the body of a step that takes only this transition and keeps no event data. */
-  readonly bodies: Map<HistoryStep['source'], Uint8Array>;
+  readonly bodies: Map<string, Uint8Array>;
 }
 
 interface OpenStep {
-  readonly source: HistoryStep['source'];
+  readonly source: string;
   readonly event: AnyEventObject;
   readonly from: StateValue;
   /** The JSON texts of the transitions, separated by commas. */
@@ -36,27 +37,28 @@ interface OpenStep {
   details: StepDetails | undefined;
 }
 
-/** @internal */
-export class StepRecorder {
+/**
+ * `Details` are further fields of a step.
+ *
+ * @internal
+ */
+export class StepRecorder<Source extends string = HistoryStep['source'], Details = StepDetails> {
   readonly steps: Uint8Array[] = [];
   /** The event of each step in `steps`, for `onStep`. */
   readonly events: AnyEventObject[] = [];
   sizeBytes = 0;
   readonly #options: Required<HistoryOptions>;
+  readonly #replacer: JsonReplacer;
   #open: OpenStep | undefined;
 
-  constructor(options: Required<HistoryOptions>) {
+  constructor(options: Required<HistoryOptions>, replacer: JsonReplacer) {
+    this.#replacer = replacer;
     this.#options = options;
-  }
-
-  changeOf(isUpdate: boolean): HistoryChange {
-    const { maxSteps, maxBytes } = this.#options;
-    return { isUpdate, steps: this.steps, stepsMax: maxSteps, bytesMax: maxBytes };
   }
 
   /** Starts a step. Until it ends, further calls belong to the same step and have no effect. */
   begin(
-    source: OpenStep['source'],
+    source: Source,
     from: StateValue,
     event: AnyEventObject = { type: source },
     sender?: string,
@@ -67,8 +69,16 @@ export class StepRecorder {
 
   /** Starts the step for a job's new snapshot, with the event that XState gives to the parent. */
   beginJob(from: StateValue, id: string, snapshot: Snapshot): void {
-    this.begin('actor', from, jobEventOf(id, snapshot), id);
-    if (snapshot.status === 'error') this.#add({ error: this.#clipped(snapshot.error) });
+    this.begin('actor' as Source, from, jobEventOf(id, snapshot), id);
+    if (snapshot.status === 'error') this.addError(snapshot.error);
+  }
+
+  add(details: StepDetails | Details): void {
+    if (this.#open !== undefined) this.#open.details = { ...this.#open.details, ...details };
+  }
+
+  addError(cause: unknown): void {
+    this.add({ error: this.#clipped(cause) });
   }
 
   addTransitions(transitions: readonly AnyTransitionDefinition[]): void {
@@ -77,7 +87,7 @@ export class StepRecorder {
     for (const it of transitions) {
       if (!it.target?.length) continue;
       step.last = encodeTransition(it);
-      if (step.transitions.length > this.#stepBytesMax) this.#add({ truncated: true });
+      if (step.transitions.length > this.#stepBytesMax) this.add({ truncated: true });
       else step.transitions += (step.transitions && ',') + step.last.text;
     }
   }
@@ -88,11 +98,11 @@ export class StepRecorder {
     if (step === undefined) return;
     const { type } = step.event;
     const hasData = this.#options.eventData && Object.keys(step.event).some((it) => it !== 'type');
-    const event = hasData ? eventText(step.event) : undefined;
+    const event = hasData ? eventText(step.event, this.#replacer) : undefined;
     let body = event === undefined ? bodyWithoutData(step, to) : bodyOf(step, event, to);
     if (event === '' || body.length > this.#stepBytesMax) {
       const clipped = this.#clipped(type);
-      if (hasData || clipped !== type) this.#add({ truncated: true });
+      if (hasData || clipped !== type) this.add({ truncated: true });
       body = bodyOf(step, JSON.stringify({ type: clipped }), to);
     }
     this.#open = undefined;
@@ -104,7 +114,7 @@ export class StepRecorder {
   /** Ends a step that has thrown. */
   rollBack(cause: unknown): void {
     if (this.#open === undefined) return;
-    this.#add({ error: this.#clipped(cause), rolledBack: true });
+    this.add({ error: this.#clipped(cause), rolledBack: true });
     this.#open.transitions = '';
     this.end(this.#open.from);
   }
@@ -121,9 +131,9 @@ export class StepRecorder {
   }
 
   /** Records a step in which the machine handles no event. */
-  note(source: OpenStep['source'], value: StateValue = {}, error?: string): void {
+  note(source: Source, value: StateValue = {}, error?: string): void {
     this.begin(source, value);
-    if (error !== undefined) this.#add({ error: this.#clipped(error) });
+    if (error !== undefined) this.addError(error);
     this.end(value);
   }
 
@@ -136,10 +146,6 @@ export class StepRecorder {
     const given: unknown = Object(cause) === cause ? (cause as Error).message : String(cause);
     const message = typeof given === 'string' ? given : 'an error without a message';
     return message.slice(0, Math.min(ERROR_CHARS_MAX, this.#stepBytesMax / 2));
-  }
-
-  #add(details: StepDetails): void {
-    if (this.#open !== undefined) this.#open.details = { ...this.#open.details, ...details };
   }
 }
 
@@ -160,20 +166,26 @@ function bodyWithoutData(step: OpenStep, to: StateValue): Uint8Array {
 
 function bodyOf(step: OpenStep, event: string, to: StateValue): Uint8Array {
   if (step.last !== undefined && isSimple(step, step.last, to)) {
-    return Buffer.from(`["${step.source}",${event},${step.last.statesText}]`);
+    return utf8Of(`["${step.source}",${event},${step.last.statesText}]`);
   }
   const states = `${JSON.stringify(step.from)},${JSON.stringify(to)}`;
   const details = step.details === undefined ? '' : `,${JSON.stringify(step.details)}`;
   const json = `["${step.source}",${event},${states},[${step.transitions}]${details}]`;
-  return Buffer.from(json);
+  return utf8Of(json);
+}
+
+/** A browser has no `Buffer`, and `encode` would allocate a separate buffer for each step. */
+function utf8Of(text: string): Uint8Array {
+  const bytes = briefBytes(text.length);
+  return encoder.encodeInto(text, bytes).read === text.length ? bytes : encoder.encode(text);
 }
 
 /** Returns an empty string if the event has no JSON form. That must not make the step fail. */
-function eventText(event: AnyEventObject): string {
+function eventText(event: AnyEventObject, replacer: JsonReplacer): string {
   try {
     if (!needsReplacer(event)) return JSON.stringify(event);
     // An event that is a class instance may inherit its type. Its `toJSON` may omit the type.
-    return JSON.stringify({ ...event, type: event.type, toJSON: undefined }, readableJson);
+    return JSON.stringify({ ...event, type: event.type, toJSON: undefined }, replacer);
   } catch {
     return '';
   }
