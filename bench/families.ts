@@ -22,6 +22,7 @@ import { Sandbox } from './systems/sandbox.js';
 import { measureSingleServer, rateComparison, WALLETS_NOTE, WALLETS_OPTION } from './wallets.js';
 
 const FAMILY = 'family';
+const WITH_HISTORY = 'family with history';
 const DURABLE = 'durable statecharts';
 const CALLERS = 256;
 /** The systems take turns, so that a change in the machine's speed affects all of them. */
@@ -34,12 +35,13 @@ const ELECTION_MS = [2_000, 4_000] as const;
 /** The slowest answer without an operator's call is measured over this time. */
 const IDLE_MS = 500;
 const MODULE = new URL('./families-system.js', import.meta.url);
+const HISTORY_MODULE = new URL('./families-history.js', import.meta.url);
 const ACCOUNTS = new URL('./families-accounts.js', import.meta.url);
 const RESTART = fileURLToPath(new URL('./families-restart.js', import.meta.url));
 
 /** A running system whose orders all exist. */
 interface Orders extends AsyncDisposable {
-  readonly system: typeof FAMILY | typeof DURABLE;
+  readonly system: typeof FAMILY | typeof WITH_HISTORY | typeof DURABLE;
   readonly count: number;
   send(key: string, event: { readonly type: 'add' | 'check' }): Promise<unknown>;
 }
@@ -61,15 +63,15 @@ async function createAll(count: number, create: (key: string) => Promise<unknown
 }
 
 /** The result also has `emptyBytes`, the memory of all threads before the first member existed. */
-async function startFamily(dataDir: string, count: number, context: RunContext) {
+async function startFamily(dataDir: string, count: number, context: RunContext, module = MODULE) {
   context.progress(`creating ${caseOf(count)}`);
-  const running = await startSystem<typeof orders>({ module: MODULE, dataDir });
+  const running = await startSystem<typeof orders>({ module, dataDir });
   const send: Orders['send'] = (key, event) => running.families.order.get(key).send(event);
   const emptyBytes = await workerHeapBytes(context.signal);
   await createAll(count, (key) => send(key, { type: 'add' }));
   const close = (): Promise<void> => running.close();
   return {
-    system: FAMILY,
+    system: module === MODULE ? FAMILY : WITH_HISTORY,
     count,
     send,
     running,
@@ -143,8 +145,9 @@ async function compareWith(largest: Orders, sandbox: Sandbox, context: RunContex
   const [small, medium] = sizesOf(context);
   await using smallest = await startFamily(sandbox.directory(), small, context);
   await using middle = await startFamily(sandbox.directory(), medium, context);
+  await using recorded = await startFamily(sandbox.directory(), medium, context, HISTORY_MODULE);
   await using durable = await startInstances(sandbox.directory(), medium);
-  return await measureRates([smallest, middle, largest, durable], context);
+  return await measureRates([smallest, middle, recorded, largest, durable], context);
 }
 
 /** A transfer is a call that debits one member, and a message that credits another. */
@@ -276,6 +279,7 @@ export const familiesBenchmark: Benchmark = {
     const [small, medium, large] = sizesOf(context);
     return [
       { of: rateName(FAMILY, large), to: rateName(FAMILY, small), atLeast: 2 / 3 },
+      { of: rateName(WITH_HISTORY, medium), to: rateName(FAMILY, medium), atLeast: 0.6 },
       { of: rateName(FAMILY, medium), to: rateName(DURABLE, medium) },
       rateComparison(context),
     ];

@@ -144,3 +144,61 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Work of {{ $labels.machine }} has waited {{ $value | humanizeDuration }} for a worker. Start or add workers."
+      - alert: ConclaveSystemNoActiveServer
+        expr: max without (instance, version) (conclave_system_active) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No server runs the actors. Start a majority of the servers with one version of the module, and read their logs."
+      - alert: ConclaveSystemActorDown
+        expr: min without (instance) (conclave_system_actor_up) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.actor }} is down. Read lastError of health(), fix the cause, and call restart()."
+      - alert: ConclaveSystemCallsFailing
+        expr: >-
+          sum without (outcome) (rate(conclave_system_calls_total{outcome=~"unanswered|full"}[5m]))
+          > 0.01 * sum without (outcome) (rate(conclave_system_calls_total[5m]))
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "More than 1% of the calls from {{ $labels.instance }} to {{ $labels.actor }} time out or are refused as full. Check health(), the backlog, the memory and the disk."
+      - alert: ConclaveSystemMembersFailed
+        expr: max without (instance) (conclave_system_failed_members) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} members of {{ $labels.actor }} have failed. Find them with list({ status: 'failed' }), read inspect(), fix the cause, and call retry()."
+      - alert: ConclaveSystemDeadLetters
+        expr: max without (instance) (conclave_system_dead_letters) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.actor }} stores {{ $value }} dead letters. Read their errors in deadLetters.list(), and retry or discard them."
+      - alert: ConclaveSystemBacklogHigh
+        expr: conclave_system_backlog_bytes > 0.5 * conclave_system_backlog_limit_bytes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backlog is over half full, and a full one refuses calls. Restart or retry the receivers that are down, and discard dead letters."
+      - alert: ConclaveSystemTimersOverdue
+        expr: max without (instance) (conclave_system_overdue_seconds) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A timer of {{ $labels.actor }} is {{ $value | humanizeDuration }} overdue. Look for a full backlog, or for an action that blocks its thread."
+      # Raise the threshold if some promises are always being retried. The range bridges a failover.
+      - alert: ConclaveSystemRetryingPromises
+        expr: max without (instance) (max_over_time(conclave_system_retrying_promises[2m])) > 0
+        for: 8m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} promises of {{ $labels.actor }} keep failing. Read the attempt_failed events or a member's inspect(), and repair the service that the error names."
+      # Raise the threshold if long queues are normal.
+      - alert: ConclaveSystemWaitingPromises
+        expr: max without (instance) (conclave_system_waiting_promises) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} promises of {{ $labels.actor }} wait for their start. Raise concurrency, or give promises that hang a timeoutMs."

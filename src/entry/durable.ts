@@ -17,6 +17,7 @@ import {
 import type { Machines } from '../services/durable/options.js';
 import { openVisualizer } from '../tools/live/durable-visualizer.js';
 
+export type { HistoryOptions, HistoryStep } from '../runtime/history/history-step.js';
 export { ConclaveError } from '../runtime/support/errors.js';
 export type { RetryOptions } from '../runtime/support/retry-policy.js';
 export { idempotencyKeyOf } from '../runtime/xstate/invoke-key.js';
@@ -41,7 +42,6 @@ export type {
 export type { InstanceTimes } from '../services/durable/api/stored-instances.js';
 export type { Migrate, StatePath, StoredState } from '../services/durable/definition.js';
 export type { MachineOptions, Machines } from '../services/durable/options.js';
-export type { HistoryOptions, HistoryStep } from '../runtime/history/history-step.js';
 export type { CommittedStep } from '../services/durable/record/history.js';
 export { instanceRef, isShutdown } from '../services/durable/references.js';
 export { durableScenario } from '../tools/durable-sim/scenario.js';

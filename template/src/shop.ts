@@ -49,7 +49,15 @@ const order = setup({
 });
 
 export default defineSystem({
-  families: { order: { machine: order, persist: true, retries: { charge: { maxAttempts: 2 } } } },
+  families: {
+    order: {
+      machine: order,
+      persist: true,
+      retries: { charge: { maxAttempts: 2 } },
+      // Each order keeps its last steps for `history()`, without the data of their events.
+      history: { eventData: false },
+    },
+  },
   // The search sends these events, in any order.
   requests: {
     order: {

@@ -38,7 +38,7 @@ const WITHOUT_OPTIONS = withoutArguments(`Chaos ConclaveError HistoryError chart
   decodeRecording defineActor encodeRecording exportNotes findScenario idempotencyKeyOf isShutdown
   keyOf layoutChart layoutOutline member outcomeOf parseHistory peer readActions readDriven
   reducerFor replay replayTrace scxmlIds sender senderOf statesOf toConfig toDot toGallery toJson
-  toMermaid toScxml toSvg unchanged usualNodes withMissing writeTrace`);
+  toMermaid toScxml toSvg traceparentOf unchanged usualNodes withMissing writeTrace`);
 
 /** The library creates the instances. `options.system.test.ts` calls their methods. */
 const HANDLES = withoutArguments('Actor ActorSystem Endpoint Network RaftCluster');

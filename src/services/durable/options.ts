@@ -2,8 +2,9 @@
 import type { AnyActorLogic, AnyEventObject, AnyStateMachine } from 'xstate';
 import { keyOf } from '../../../actors/durable/protocol.js';
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
+import { type HistoryOptions, historyOptionsOf } from '../../runtime/history/history-step.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
-import { checkOptions, type NamesOf } from '../../runtime/support/misspelt.js';
+import type { NamesOf } from '../../runtime/support/misspelt.js';
 import {
   checkObject,
   integer,
@@ -14,7 +15,6 @@ import { catalogOf, isMachine, machinesIn } from '../../runtime/xstate/internals
 import type { Definition, Migrate } from './definition.js';
 import type { HostSettings } from './ports.js';
 import type { Creation } from './record/address.js';
-import { type HistoryOptions, historyOptionsOf } from '../../runtime/history/history-step.js';
 import type { CommittedStep } from './record/history.js';
 import { copyOf, warnOnce } from './record/values.js';
 import { constantsOf } from './xstate/adapter.js';

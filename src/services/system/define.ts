@@ -1,6 +1,7 @@
 /** The definition of a system: its actors, and what the simulator needs to test them. */
 import type { AnyEventObject, AnyStateMachine, InputFrom, SnapshotFrom } from 'xstate';
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
+import { type HistoryOptions, historyOptionsOf } from '../../runtime/history/history-step.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { Model } from '../../runtime/support/history-types.js';
 import {
@@ -47,6 +48,8 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
   readonly keepDeadlines?: boolean;
   /** How invoked promises run again after a rejection, by the name of their logic or their id. */
   readonly retries?: Readonly<Record<string, RetryOptions>>;
+  /** With `persist`, keeps the recent steps, for `ref.history()`; default false. */
+  readonly history?: boolean | HistoryOptions;
   /** How long the `idempotencyKey` of a call is remembered. Default: one hour. */
   readonly idempotencyKeyTtlMs?: number;
   /** `startSystem` calls it for each stored state that does not fit, or has another `version`. */
@@ -305,6 +308,7 @@ const ACTOR_FIELDS: NamesOf<SystemActor> = {
   persist: BOOLEAN,
   keepDeadlines: BOOLEAN,
   retries: OBJECT,
+  history: undefined,
   idempotencyKeyTtlMs: NUMBER,
   migrate: FUNCTION,
 };
@@ -380,6 +384,9 @@ function checkActor(kind: 'actor' | 'family', name: string, actor: SystemActor):
   }
   if (actor.keepDeadlines && !actor.persist) {
     throw usage(`${where} has 'keepDeadlines', but stores no timers; add 'persist: true'`);
+  }
+  if (historyOptionsOf(actor.history ?? false) && !actor.persist) {
+    throw usage(`${where} has 'history', but stores no steps; add 'persist: true'`);
   }
   if (actor.migrate && !actor.persist) {
     throw usage(`${where} has 'migrate', but stores no state; add 'persist: true'`);

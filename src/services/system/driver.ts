@@ -25,14 +25,18 @@ import { innerTypeOf } from './child-table.js';
 import type { SystemActor } from './define.js';
 import { DelayedPromises } from './delayed-promises.js';
 import { FatalWork } from './fatal-work.js';
+import { type HistoryRows, readSteps } from './history/history-rows.js';
+import { StepLog } from './history/step-log.js';
 import {
   ACTOR_COUNTERS,
   type ActorQueries,
+  type HistoryReport,
   type InstanceReport,
   type InvokeStatus,
   type LogRecord,
   type MachineHost,
   type RunningInvoke,
+  type StoredTimes,
 } from './host.js';
 import type { InstanceDriver, LateEvent, MachineInstance, StepFailure } from './instance.js';
 import type { StoredLetter } from './links/dead-letters.js';
@@ -99,6 +103,12 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   readonly running = new Map<Invoke, RunningInvoke>();
   readonly settled: InstanceDriver['settled'] = new Map();
   readonly delayed: DelayedPromises;
+  /** Undefined without `history` and `onStep`. */
+  readonly steps: StepLog | undefined;
+  readonly historyRows: HistoryRows = {
+    get: (key) => this.log.get(key)?.[1],
+    set: (key, value) => this.#setRow(key, value),
+  };
   /** While the pacer runs a batch, this list gets the receiver of each message. */
   receivers: Address[] | undefined;
   protected readonly context: PortContext;
@@ -128,6 +138,9 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   });
   /** The callbacks that have failed for too many waiting events. Their later ones are dropped. */
   readonly #overflowed = new WeakSet<Invoke>();
+  /** The last result of `turnUnixMs`, and the start of its turn. */
+  readonly #turnTime = { now: -1, unixMs: 0 };
+  #publishedDueAt: Micros | undefined;
   #isDraining = false;
   /** The actor has handled the messages that were in its mailbox when the drain began. */
   #ignoresServers = false;
@@ -137,6 +150,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     this.host = host;
     this.fatalWork = host.workMarks && new FatalWork(host.workMarks);
     this.delayed = new DelayedPromises(host);
+    this.steps = spec.history || host.reportStep ? new StepLog(this) : undefined;
     this.context = context;
     this.ports = ports;
     this.onStep = onStep;
@@ -149,6 +163,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   abstract start(records: Iterable<Uint8Array>, now: Micros): void;
   abstract observe(instance: MachineInstance, ...step: Parameters<StepListener>): void;
+  abstract updated(instance: MachineInstance): void;
   abstract store(instance: MachineInstance): void;
   abstract headerBytes(instance: MachineInstance): number;
   abstract setTimer(instance: MachineInstance, name: string, micros: Micros): void;
@@ -157,6 +172,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   abstract crashed(instance: MachineInstance, failure: StepFailure): void;
   abstract inspect(...query: Parameters<ActorQueries['inspect']>): void;
   protected abstract deadlineOf(instance: MachineInstance, timer: string): Micros | undefined;
+  /** Lets a member take its overdue steps, and returns its times. A named actor has none. */
+  protected abstract timesOf(name: Address): StoredTimes | undefined;
   /** Whether the driver has this actor or member. */
   protected abstract exists(name: Address): boolean;
   /** Returns undefined if the message was handled. */
@@ -195,6 +212,15 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     if (!this.outbox.isHeld) return;
     this.outbox.isHeld = false;
     this.post('release', '', () => this.outbox.synced());
+  }
+
+  readHistory(name: Address, limit: number, answer: (report: HistoryReport) => void): void {
+    this.post('history', '', () => {
+      if (this.hasCrashed) return;
+      const times = this.timesOf(name);
+      const steps = readSteps(this.historyRows, name, limit);
+      this.outbox.whenStored(() => answer({ steps, times }));
+    });
   }
 
   listLetters(answer: (letters: readonly StoredLetter[]) => void, query?: LetterQuery): void {
@@ -290,6 +316,22 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       const isRead = ++steps < STEPS_PER_CLOCK_READ || steps % STEPS_PER_CLOCK_READ === 0;
       return isRead && this.stepTime() - since > TURN_MICROS_MAX;
     };
+  }
+
+  /** A Unix time during this turn. All its steps share one read of the clock. */
+  turnUnixMs(): number {
+    const known = this.#turnTime;
+    if (known.now !== this.now) known.unixMs = this.host.unixMs();
+    known.now = this.now;
+    return known.unixMs;
+  }
+
+  /** Shows the deadline of the first timer to the metrics. Infinity means that there is none. */
+  protected publishDueTime(dueAt: Micros): void {
+    if (dueAt === this.#publishedDueAt) return;
+    this.#publishedDueAt = dueAt;
+    const dueMs = this.host.monotonicMs() + (dueAt - this.stepTime()) / 1000;
+    this.host.setCount?.(ACTOR_COUNTERS.dueMs, dueAt === Infinity ? 0 : dueMs);
   }
 
   /** The time now. On a thread, earlier steps of the turn may have taken long. */

@@ -8,6 +8,8 @@ import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { ReplyReceipts } from './calls/unconfirmed-replies.js';
 import type { MemberTimers } from './families/member-timers.js';
+import type { StoredStep } from './history/history-rows.js';
+import type { StepReport } from './history/steps.js';
 import type { StoredLetter } from './links/dead-letters.js';
 import type { LetterQuery } from './links/letter-index.js';
 import type { LinkHost } from './links/link-host.js';
@@ -57,7 +59,9 @@ export const ACTOR_COUNTERS = {
   /** See `ActorHealth`. These two are the counts of the present incarnation. */
   retryingPromises: 4,
   waitingPromises: 5,
-  length: 6,
+  /** The time on the supervisor's clock at which its first timer is due, or 0. */
+  dueMs: 6,
+  length: 7,
 } as const;
 
 export type InvokeStatus = 'running' | 'backoff' | 'waiting' | 'stopped';
@@ -81,6 +85,18 @@ export interface InstanceReport {
   readonly run: RunState;
 }
 
+/** Unix times. 0 means unknown. */
+export interface StoredTimes {
+  readonly createdMs: number;
+  readonly updatedMs: number;
+}
+
+export interface HistoryReport {
+  readonly steps: readonly StoredStep[];
+  /** Only for a member that exists. */
+  readonly times?: StoredTimes | undefined;
+}
+
 /** One record of a log, in parts. */
 export type LogRecord = readonly Uint8Array[];
 
@@ -88,6 +104,8 @@ export type LogRecord = readonly Uint8Array[];
 export interface ActorQueries {
   /** Passes undefined for an absent member. A named actor that has crashed does not answer. */
   inspect(name: Address, answer: (report: InstanceReport | undefined) => void): void;
+  /** Passes the newest steps, up to the limit. A named actor that has crashed does not answer. */
+  readHistory(name: Address, limit: number, answer: (report: HistoryReport) => void): void;
   /** Returns the records of this moment, and holds back all effects of steps until `release`. */
   capture(): Iterator<LogRecord>;
   release(): void;
@@ -163,6 +181,8 @@ export interface MachineHost extends StepperHost {
   reportDrop(message: string, cause?: Error): void;
   /** Reports a message that has reached an actor or a member in its final state. */
   reportIgnored?(message: Delivery): void;
+  /** Receives each step once it is stored. Only a system with `onStep` has this. */
+  readonly reportStep?: ((report: StepReport) => void) | undefined;
   /** Reports a rejected promise that `retries` will run again. */
   reportRetry?(name: Address, failed: FailedAttempt): void;
   /** Returns true only once for each invoke that the machine declares. */
@@ -176,16 +196,18 @@ export interface MachineHost extends StepperHost {
 
 export const MEMBER_STATUSES = ['active', 'done', 'failed', 'incompatible'] as const;
 
-export interface MemberStatus {
+export interface MemberStatus extends Partial<StoredTimes> {
   readonly key: string;
   /**
    * `done` is a final state. A `failed` member has crashed too often. An `incompatible` one does
    * not fit the code; see `skipIncompatible`.
    */
   readonly status: (typeof MEMBER_STATUSES)[number];
-  /** Only in a list that has a filter. */
+  /** Only in a list that has a filter, as are the times. */
   readonly state?: StateValue | undefined;
 }
+
+export type TimeBounds = readonly [sinceMs?: number | undefined, beforeMs?: number | undefined];
 
 /** The checked options of `list`. */
 export interface MemberFilter {
@@ -194,6 +216,9 @@ export interface MemberFilter {
   readonly limit: number;
   /** Selects only greater keys. */
   readonly after: string | undefined;
+  /** A server of release 0.10.0 neither sends nor applies these. */
+  readonly created?: TimeBounds;
+  readonly updated?: TimeBounds;
 }
 
 /** Answers the application's questions about a partition, once the answers are on disk. */

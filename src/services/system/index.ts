@@ -7,6 +7,7 @@ import type { SystemDefinition } from './define.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 import type { ConnectedSystem, ConnectSystemOptions } from './remote/connected-system.js';
 
+export type { HistoryOptions } from '../../runtime/history/history-step.js';
 export type { RejectionReason } from '../../runtime/support/errors.js';
 export type { RetryOptions } from '../../runtime/support/retry-policy.js';
 export { idempotencyKeyOf } from '../../runtime/xstate/invoke-key.js';
@@ -29,6 +30,8 @@ export {
 } from './define.js';
 
 export type { SystemMigrate } from './deploys/migration.js';
+export type { ActorStep, CommittedActorStep, MemberTimes } from './history/steps.js';
+export { traceparentOf } from './history/trace-context.js';
 export { keyOf, member, peer, sender, senderOf } from './messaging/peers.js';
 export type {
   ClusterOptions,

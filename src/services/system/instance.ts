@@ -21,6 +21,8 @@ import { addressed, type ChildRef, isChildRef } from './child-table.js';
 import type { SystemFamily } from './define.js';
 import type { DelayedPromises } from './delayed-promises.js';
 import { FATAL_STEP, type FatalWork, fatalError, ownWork, type Work } from './fatal-work.js';
+import type { Creation, StepCause, StepLog } from './history/step-log.js';
+import { passTrace } from './history/trace-context.js';
 import type { InvokeListener, MachineHost, PublishedState, RunningInvoke } from './host.js';
 import type { Delivery } from './messaging/delivery.js';
 import { assertEvent, plainEvent, type Rejection } from './messaging/messages.js';
@@ -86,6 +88,7 @@ export interface InstanceDriver {
   /** The outcomes of persistent instances' promises that wait for their steps, oldest first. */
   readonly settled: Map<MachineInstance, Map<Invoke, StoredOutcome>>;
   readonly delayed: DelayedPromises;
+  readonly steps: StepLog | undefined;
   /** Runs `work` in a turn, after the inputs that are in the mailbox now. */
   post(port: string, label: string, work: () => void): void;
   /** Handles the event in a turn. While the backlog is full, a callback's event waits. */
@@ -105,6 +108,8 @@ export interface InstanceDriver {
   releaseSlot(invoke: Invoke): void;
   /** Receives each step of an instance, before its effects. */
   observe(instance: MachineInstance, ...step: Parameters<StepListener>): void;
+  /** Called when a transition has changed the state, before `store`. */
+  updated(instance: MachineInstance): void;
   /** Called when `instance.record` has changed. */
   store(instance: MachineInstance): void;
   /** The size of the header with which the log stores the instance's record. */
@@ -125,6 +130,8 @@ export class MachineInstance {
   finishedMs: number | undefined;
   /** Only for a member: the counts of `StateCounts` that include it. */
   countedIn: readonly (AnyStateNode | 'failed')[] | undefined;
+  /** See `RecordedInstance`. */
+  historyTail: Uint8Array | undefined;
   readonly #driver: InstanceDriver;
   #stage: Stage = STOPPED;
   /** The input of a member without `persist`, with which it starts afresh after a crash. */
@@ -162,13 +169,13 @@ export class MachineInstance {
   }
 
   /** Starts from a stored state, or else afresh. `recover` must follow before any input. */
-  start(stored?: ActorState, cause = BOOT, input = this.#input): StepFailure | undefined {
+  start(stored?: ActorState, cause = BOOT, creation?: Creation): StepFailure | undefined {
+    const { input = this.#input, traceparent } = creation ?? {};
     if (!this.#driver.spec.persist) this.#input = input;
     const stepper = this.#runNewStepper();
     this.finishedMs = stored?.finishedMs;
-    const step = this.#attempt(undefined, () =>
-      stored ? stepper.restore(stored) : stepper.initial(input),
-    );
+    const first = (): Step => (stored ? stepper.restore(stored) : stepper.initial(input));
+    const step = this.#attempt(undefined, first, traceparent);
     if ('error' in step) {
       this.#stage = STOPPED;
       this.#stoppedIn ??= stored?.snapshot;
@@ -179,6 +186,7 @@ export class MachineInstance {
       stored?.invokes.some((it) => it.outcome) ||
       (stored && !restartInputs(stepper, this.#driver).next().done);
     if (hasWork) this.#stage = { name: 'recovering', stepper, postponed: [] };
+    if (!stored) this.#driver.steps?.created(this, step, creation);
     this.#publish();
     this.#perform(undefined, cause, step);
     return undefined;
@@ -241,11 +249,11 @@ export class MachineInstance {
     const { type } = event;
     if (this.snapshot?.status !== 'active') {
       const message = `'${type}' reached '${this.name}' in its final state`;
-      return { reason: 'finished', error: new ConclaveError('FINISHED', message) };
+      return this.#ignore(delivery, message);
     }
     if (this.#stepper?.isForStoppedChild(event)) {
       const message = `'${event['event']?.type}' reached a stopped child of '${this.name}'`;
-      return { reason: 'finished', error: new ConclaveError('FINISHED', message) };
+      return this.#ignore(delivery, message);
     }
     const sender = kind === 'awaited' ? from : (caller ?? from);
     const failure = this.#handle(withSender(event, sender), delivery);
@@ -274,10 +282,10 @@ export class MachineInstance {
     const timer = stepper.work.takeTimer(name);
     const event = eventOfTimer(timer, this.name);
     let failure: StepFailure | undefined;
-    if (event !== undefined) failure = this.#ownStep(event);
+    if (event !== undefined) failure = this.#ownStep(event, timer);
     else {
       // The new record keeps a restart from sending the event again.
-      const step = this.#attempt(timer.event, () => stepper.sendDelayed(timer));
+      const step = this.#attempt(timer.event, () => stepper.sendDelayed(timer), timer.traceparent);
       if ('error' in step) failure = step;
       else for (const effect of step[1]) this.#performEffect(effect);
     }
@@ -299,12 +307,20 @@ export class MachineInstance {
     return stepper;
   }
 
+  #ignore(cause: Delivery, message: string): Rejection {
+    const before = this.snapshot;
+    if (before !== undefined)
+      this.#driver.steps?.ignored(this, { event: cause.event, cause, before });
+    return { reason: 'finished', error: new ConclaveError('FINISHED', message) };
+  }
+
   /** Handles a message, or an event from a callback. */
-  #handle(event: AnyEventObject, delivery?: Delivery): StepFailure | undefined {
+  #handle(event: AnyEventObject, cause: Delivery | Invoke | undefined): StepFailure | undefined {
     const driver = this.#driver;
     const { type } = event;
-    const failure = this.#step(event);
+    const failure = this.#step(event, cause);
     if (failure === undefined) return undefined;
+    const delivery = cause && 'kind' in cause ? cause : undefined;
     const { error } = failure;
     if (driver.host.countsEveryException && !driver.survives(this, error)) {
       this.#crashOn({ error, isFinal: true });
@@ -339,45 +355,53 @@ export class MachineInstance {
       this.#driver.headerBytes(this),
       host.cluster,
     );
-    if (record !== undefined) this.#store(record);
+    if (record !== undefined && !isSameBytes(record, this.record)) this.#store(record);
   }
 
   /** Takes a step that a restart would repeat, although no message or call has caused it. */
-  #ownStep(event: AnyEventObject): StepFailure | undefined {
+  #ownStep(event: AnyEventObject, cause?: Invoke | Timer): StepFailure | undefined {
     const { spec, fatalWork } = this.#driver;
-    if (!spec.persist || fatalWork === undefined) return this.#step(event);
+    if (!spec.persist || fatalWork === undefined) return this.#step(event, cause);
     const work = ownWork(this.name, event.type);
     if (fatalWork.isFatal(work)) {
       return { error: fatalError(`the step of '${event.type}'`, 'thread'), isFinal: true };
     }
-    const failure = fatalWork.run(work, () => this.#step(event));
+    const failure = fatalWork.run(work, () => this.#step(event, cause));
     // A periodic timer has the same event each time, so only deaths in a row count.
     fatalWork.forget(work);
     return failure;
   }
 
   /** Takes a step and performs its effects. If the step fails, it is rolled back instead. */
-  #step(event: AnyEventObject): StepFailure | undefined {
+  #step(event: AnyEventObject, cause: StepCause): StepFailure | undefined {
+    const { steps, spec } = this.#driver;
     const stepper = this.#stepper as MachineStepper;
     const before = stepper.checkpoint();
-    const step = this.#attempt(event, () => stepper.step(event));
+    const step = this.#attempt(event, () => stepper.step(event), cause?.traceparent);
     if ('error' in step) {
       stepper.rollBack(before);
+      steps?.rolledBack(this, { event, cause, before: before.snapshot }, step.error);
       return { ...step, isUnhandled: stepper.hasUnhandledError };
     }
-    if (this.#driver.spec.persist) hideSender(event);
+    steps?.taken(this, { event, cause, before: before.snapshot }, step, stepper);
+    if (spec.persist) hideSender(event);
     else this.#publish();
     this.#perform(before.snapshot, event, step);
     return undefined;
   }
 
-  #attempt(event: AnyEventObject | undefined, advance: () => Step): Step | StepFailure {
+  #attempt(
+    event: AnyEventObject | undefined,
+    advance: () => Step,
+    traceparent: string | undefined,
+  ): Step | StepFailure {
     const { spec, host } = this.#driver;
     const { finishedMs } = this;
     let isUnstorable = false;
     let record: Uint8Array | undefined;
     const advanceAndEncode = (): Step => {
       const step = advance();
+      if (traceparent !== undefined) passTrace(this.name, step[1], traceparent);
       isUnstorable = true;
       if (step[0].status !== 'done') this.finishedMs = undefined;
       else if (spec.expireAfterMs !== undefined) this.finishedMs ??= host.unixMs();
@@ -392,7 +416,12 @@ export class MachineInstance {
       return { error: error as Error, isUnstorable, isFinal: FATAL_STEP in Object(error) };
     }
     this.#stepper?.commit();
-    if (record !== undefined && this.#store(record) && event !== undefined) this.#publish();
+    // A comparison of the bytes sees changes in place too.
+    if (record !== undefined && isSameBytes(record, this.record)) return step;
+    if (event !== undefined && this.#stepper?.hasTakenTransition) this.#driver.updated(this);
+    if (record === undefined) return step;
+    this.#store(record);
+    if (event !== undefined) this.#publish();
     return step;
   }
 
@@ -418,13 +447,10 @@ export class MachineInstance {
     return stepper.encode(state, this.#driver.headerBytes(this));
   }
 
-  /** Returns false if nothing has changed. It compares bytes, to see changes in place too. */
-  #store(record: Uint8Array): boolean {
-    if (isSameBytes(record, this.record)) return false;
+  #store(record: Uint8Array): void {
     this.record = record;
     this.#driver.outbox.holdBack();
     this.#driver.store(this);
-    return true;
   }
 
   /** The whole batch is published before its effects leave, so a caller can read its own write. */
@@ -506,7 +532,7 @@ export class MachineInstance {
     const send = (given: AnyEventObject): void => {
       const { accepts } = bursts;
       this.#receiveLate(given, stepper, [invoke], (event) => {
-        if (accepts()) this.#handleLate(event, parent);
+        if (accepts()) this.#handleLate(event, parent, invoke);
         else if (!event.type?.startsWith('xstate.')) this.#reportStopped(invoke, event);
       });
     };
@@ -641,7 +667,7 @@ export class MachineInstance {
     const stepper = this.#stepper as MachineStepper;
     const before = stepper.checkpoint();
     const event = settleInvoke(stepper, invoke, outcome);
-    const failure = event && this.#ownStep(event);
+    const failure = event && this.#ownStep(event, invoke);
     if (failure !== undefined) stepper.rollBack(before);
     return failure;
   }
@@ -694,12 +720,12 @@ export class MachineInstance {
   }
 
   /** The event is for the root, unless `to` names a child. */
-  #handleLate(event: AnyEventObject, to?: ChildRef): void {
+  #handleLate(event: AnyEventObject, to?: ChildRef, source?: Invoke): void {
     const successor = this.#stage.name === 'evicted' ? this.#stage.load() : undefined;
     // A copy of the reference finds its child in another instance, as a stored one does.
     if (successor instanceof MachineInstance) successor.#handleLate(event, to && { ...to });
     if (this.snapshot?.status !== 'active') return;
-    this.#handle(to === undefined ? event : addressed({ to, event }));
+    this.#handle(to === undefined ? event : addressed({ to, event }), source);
   }
 
   /** Under `createActor`, a stopped callback cannot send either. See also `Bursts`. */

@@ -7,6 +7,7 @@ import type { Address, Input, Micros } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import type { SystemActor } from './define.js';
 import { type DriverParts, driverBinding, MachineDriver } from './driver.js';
+import { MemberTimers } from './families/member-timers.js';
 import type { InstanceReport, MachineHost } from './host.js';
 import { MachineInstance, type StepFailure } from './instance.js';
 import type { Delivery } from './messaging/delivery.js';
@@ -26,7 +27,7 @@ export function machineBinding(
 class MachineActor extends MachineDriver {
   readonly #instance = new MachineInstance(this.context.name, this);
   /** The deadline of each pending timer. */
-  readonly #deadlines = new Map<string, Micros>();
+  readonly #deadlines = new MemberTimers<MachineInstance>();
   readonly #load: (record: Uint8Array) => Uint8Array;
   readonly #start = { isRetry: this.host.supervisor?.wasReset === true };
 
@@ -71,6 +72,8 @@ class MachineActor extends MachineDriver {
     this.onStep(...step);
   }
 
+  updated(): void {}
+
   store({ name, record }: MachineInstance): void {
     this.log.set(name, record);
   }
@@ -81,12 +84,12 @@ class MachineActor extends MachineDriver {
 
   setTimer(_: MachineInstance, name: string, micros: Micros): void {
     const deadline = this.stepTime() + micros;
-    this.#deadlines.set(name, deadline);
+    this.#deadlines.set(this.#instance, name, deadline);
     this.ports.timers.set(name, deadline - this.now);
   }
 
   cancelTimer(_: MachineInstance, name: string): void {
-    this.#deadlines.delete(name);
+    this.#deadlines.cancel(this.#instance, name);
     this.ports.timers.cancel(name);
   }
 
@@ -109,8 +112,10 @@ class MachineActor extends MachineDriver {
   }
 
   protected deadlineOf(_: MachineInstance, timer: string): Micros | undefined {
-    return this.#deadlines.get(timer);
+    return this.#deadlines.deadlineOf(this.#instance, timer);
   }
+
+  protected timesOf(): undefined {}
 
   protected exists(): boolean {
     return true;
@@ -122,9 +127,9 @@ class MachineActor extends MachineDriver {
 
   protected fireTimer(name: string): void {
     // A step may have cancelled the timer while it waited.
-    const dueAt = this.#deadlines.get(name);
+    const dueAt = this.#deadlines.deadlineOf(this.#instance, name);
     if (dueAt === undefined || this.backpressure.holdsTimer(name, dueAt)) return;
-    this.#deadlines.delete(name);
+    this.#deadlines.cancel(this.#instance, name);
     this.#instance.fireTimer(name);
   }
 
@@ -132,6 +137,7 @@ class MachineActor extends MachineDriver {
   protected override write(): void {
     const hasChanges = this.outbox.unwritten !== undefined;
     super.write();
+    this.publishDueTime(this.#deadlines.next() ?? Infinity);
     if (hasChanges) this.log.compact(this.ports.storage);
   }
 }

@@ -11,6 +11,7 @@ import type {
   StateValue,
   StateValueFrom,
 } from 'xstate';
+import type { TimeFilters } from '../../runtime/history/time-filters.js';
 import type { ActorSystemOptions, ThreadOptions } from '../../runtime/host/system-options.js';
 import type { Abortable } from '../../runtime/support/aborted.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
@@ -23,6 +24,7 @@ import type { SystemHealth } from './application/health.js';
 import type { ActorInspection, ActorTimer } from './application/inspection.js';
 import type { Operator } from './cluster/access/operator.js';
 import type { SystemDefinition } from './define.js';
+import type { ActorStep, CommittedActorStep, MemberTimes } from './history/steps.js';
 import type { MemberStatus } from './host.js';
 import type { CreateOption } from './messaging/creation.js';
 import type { FeedSummary } from './threads/feed.js';
@@ -70,6 +72,8 @@ export interface SystemOptions
   readonly onSnapshot?: (actor: string, snapshot: AnyMachineSnapshot) => void;
   /** Called with each event of an `emit` action. */
   readonly onEmit?: (actor: string, event: AnyEventObject) => void;
+  /** Called with each step of every actor and member, once that step is stored. */
+  readonly onStep?: (step: CommittedActorStep) => void;
   /**
    * Runs before the actors start, so that an observer sees their first steps.
    *
@@ -111,6 +115,11 @@ export interface EventOptions<M extends AnyStateMachine = AnyStateMachine> exten
    * belongs to one persistent actor or member, and lasts for its `idempotencyKeyTtlMs`.
    */
   readonly idempotencyKey?: string | undefined;
+  /**
+   * A W3C trace context for `onStep` and `traceparentOf`. It follows the messages and invokes that
+   * the call causes, and is no part of the event.
+   */
+  readonly traceparent?: string | undefined;
 }
 
 /**
@@ -119,7 +128,7 @@ export interface EventOptions<M extends AnyStateMachine = AnyStateMachine> exten
  * @example
  * const options: MemberListOptions = { state: 'paying', limit: 50 };
  */
-export interface MemberListOptions<State = StateValue> extends CallOptions {
+export interface MemberListOptions<State = StateValue> extends CallOptions, TimeFilters {
   /**
    * Lists only the members whose snapshot `matches` this state. It omits failed members, unless
    * `status` is `failed`.
@@ -133,12 +142,12 @@ export interface MemberListOptions<State = StateValue> extends CallOptions {
 }
 
 /**
- * An item of a `list` that has `state`, `status`, `limit` or `cursor`.
+ * An item of a `list` that has `state`, `status`, `limit`, `cursor` or a filter by time.
  *
  * @example
  * const cursorOf = (page: ListedMember[]) => page.at(-1)?.cursor;
  */
-export interface ListedMember {
+export interface ListedMember extends MemberTimes {
   readonly key: string;
   readonly status: MemberStatus['status'];
   /** The `value` of the member's snapshot. A failed member has its last one. */
@@ -278,6 +287,11 @@ export interface MachineRef<M extends AnyStateMachine = AnyStateMachine> extends
   /** Reads the pending timers, earliest first. */
   timers(options?: CallOptions): Promise<readonly ActorTimer[]>;
   /**
+   * Reads the steps that the option `history` has recorded, oldest first, even if the actor is
+   * down. With `limit`, it returns only that many of the newest steps.
+   */
+  history(options?: CallOptions & { readonly limit?: number }): Promise<readonly ActorStep[]>;
+  /**
    * Calls the listener with each later snapshot. An observer's `complete` follows a final state or
    * `close`, and its `error` follows `ACTOR_FAILED`. Either ends the subscription.
    */
@@ -314,6 +328,8 @@ export interface MemberRef<M extends AnyStateMachine = AnyStateMachine>
   getSnapshot(options?: CallOptions): Promise<SnapshotFrom<M> | undefined>;
   /** Like the `inspect` of a named actor. Resolves with undefined if the key has no member. */
   inspect(options?: CallOptions): Promise<ActorInspection<M> | undefined>;
+  /** Reads the times of creation and of the last update, or undefined if the key has no member. */
+  times(options?: CallOptions): Promise<MemberTimes | undefined>;
   /**
    * Restarts a failed or crashed member from its stored state. A promise whose rejection is still
    * unhandled runs again. Any other member stays as it is. Rejects with `NOT_FOUND` if the key has
@@ -405,7 +421,8 @@ type ListSelection =
   | Record<'state', unknown>
   | Record<'status', unknown>
   | Record<'limit', unknown>
-  | Record<'cursor', unknown>;
+  | Record<'cursor', unknown>
+  | { [Name in keyof TimeFilters]-?: Record<Name, unknown> }[keyof TimeFilters];
 /** A state of the machine. A `string` that is not a literal is checked only at run time. */
 type StateIn<M extends AnyStateMachine, Given> = string extends Given
   ? StateValue | Given

@@ -13,6 +13,7 @@ import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
 import { Backups, captureBackup } from './application/backup.js';
 import { checkStoredState } from './application/lost-state.js';
 import { place, requirePersist } from './application/placement.js';
+import type { ProcessTelemetry } from './application/process-telemetry.js';
 import { versionOf } from './deploys/version.js';
 import { memberAddress } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
@@ -44,6 +45,9 @@ const CLUSTER_OPTIONS: NamesOf<ClusterOptions> = {
   diskSpace: 0,
 };
 
+/** Those of them that a single server takes too. */
+const SHARED_OPTIONS = ['peerPort', 'maxMemory', 'telemetry'];
+
 const OPTIONS: NamesOf<Omit<SystemOptions, keyof typeof INTERNAL_OPTIONS>> = {
   ...CLUSTER_OPTIONS,
   module: 0,
@@ -64,6 +68,7 @@ const OPTIONS: NamesOf<Omit<SystemOptions, keyof typeof INTERNAL_OPTIONS>> = {
   onEvent: 0,
   onSnapshot: 0,
   onEmit: 0,
+  onStep: 0,
   signal: 0,
 };
 
@@ -81,16 +86,22 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   }
   const [unused] =
     Object.entries(options).find(([name, value]) => {
-      const isShared = name === 'peerPort' || name === 'maxMemory';
-      return name in CLUSTER_OPTIONS && !isShared && value !== undefined;
+      return name in CLUSTER_OPTIONS && !SHARED_OPTIONS.includes(name) && value !== undefined;
     }) ?? [];
   if (unused !== undefined)
     throw usage(`the option '${unused}' needs join: add it, or leave '${unused}' out`);
   checkPeerPort(options.peerPort);
-  return openSingleServer(url, options);
+  if (options.telemetry === undefined) return openSingleServer(url, options);
+  const { ProcessTelemetry } = await import('./application/process-telemetry.js');
+  const telemetry = new ProcessTelemetry(options.telemetry);
+  return telemetry.watch(openSingleServer(url, options, telemetry));
 }
 
-async function openSingleServer(url: string, options: SystemOptions): Promise<RunningSystem> {
+async function openSingleServer(
+  url: string,
+  options: SystemOptions,
+  telemetry?: ProcessTelemetry,
+): Promise<RunningSystem> {
   // As in a cluster, the hash comes first, so that a later edit makes the next start check again.
   const hash = options.dataDir === undefined ? undefined : await hashModule(url);
   const definition = await loadDefinition(url);
@@ -124,6 +135,7 @@ async function openSingleServer(url: string, options: SystemOptions): Promise<Ru
     await options.beforeStart?.(opened.system);
     warnOfSkippedState(opened.system, skipped);
     await spawnAll(opened, { url, version }, options);
+    telemetry?.collectFrom(opened.application.references, opened);
     const running = runningSystem(opened, backups);
     const operator = await callers.listen(running, options);
     options.onOperator?.(operator);

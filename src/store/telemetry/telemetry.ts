@@ -58,8 +58,9 @@ const STARTING = 'the server is starting or waiting for its peers';
 
 /**
  * Creates the logs, metrics and health checks for one store. Pass the result as the `telemetry`
- * option of `startStore`, `startReplicated`, `startDurable`, `connectDurable` or `startServer`.
- * Rejects with `USAGE` for invalid options, and with `LISTEN` if the port cannot be opened.
+ * option of `startStore`, `startReplicated`, `startDurable`, `connectDurable`, `startSystem` or
+ * `startServer`. Rejects with `USAGE` for invalid options, and with `LISTEN` if the port cannot
+ * be opened.
  *
  * @example
  * const telemetry = await startTelemetry({ port: 6390, logFormat: 'json' });

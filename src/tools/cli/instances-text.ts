@@ -10,6 +10,7 @@ import {
   machineOf,
   type View,
 } from '../../../actors/durable/protocol.js';
+import type { HistoryStep } from '../../runtime/history/history-step.js';
 import { ConclaveError, type ErrorCode, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { InstanceCounts } from '../../services/durable/api/counts.js';
@@ -32,7 +33,6 @@ import {
   runnable,
   suspensionOf,
 } from '../../services/durable/record/header.js';
-import { type HistoryStep } from '../../runtime/history/history-step.js';
 import { readableJson } from '../../services/durable/record/history.js';
 import { eventTypeOf } from '../../services/durable/xstate/actor-tree.js';
 import {

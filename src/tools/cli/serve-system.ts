@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { PEER_PORT } from '../../runtime/gateway/place.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
-import { packageVersion } from '../../runtime/platform/package-version.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
 import { assertFree } from '../../runtime/support/listening.js';
 import { ADMIN_HOST, openAdminPort } from '../../services/redis/admin/admin-port.js';
@@ -11,7 +10,7 @@ import { DEFAULT_PORT, type RedisServerOptions } from '../../services/redis/serv
 import type { Operator } from '../../services/system/cluster/access/operator.js';
 import { startSystem } from '../../services/system/index.js';
 import type { LogEvent } from '../../store/telemetry/events.js';
-import type { ObservedStore, Telemetry } from '../../store/telemetry/telemetry.js';
+import type { Telemetry } from '../../store/telemetry/telemetry.js';
 import type { RunningServer } from './serve-kinds.js';
 
 export async function serveSystem(
@@ -29,10 +28,10 @@ export async function serveSystem(
   const { telemetry, ...options } = rest as typeof rest & { readonly telemetry: Telemetry };
   if (!existsSync(file)) throw usage(`there is no file '${file}'; check the path`);
   await assertFree(ADMIN_HOST, port);
-  const single = options.join === undefined ? new SingleServerHealth(telemetry) : undefined;
   let operator!: Operator;
   const system = await startSystem({
-    ...(single ? { peerPort: PEER_PORT } : { telemetry }),
+    ...(options.join === undefined && { peerPort: PEER_PORT }),
+    telemetry,
     ...(options as object),
     module: pathToFileURL(file),
     isDataTemporary,
@@ -46,45 +45,12 @@ export async function serveSystem(
   });
   try {
     const admin = await openAdminPort(operator.administer, options.dataDir as string, port);
-    single?.enter('serving', 'started');
-    const close = async (): Promise<void> => {
-      single?.enter('stopping', 'shutting down');
-      await system.close().finally(admin.close);
-      single?.enter('stopped', 'stopped');
-    };
+    const close = (): Promise<void> => system.close().finally(admin.close);
     const addresses = { system: operator.address, admin: admin.address };
     return { addresses, stopped: operator.stopped, close };
   } catch (error) {
     await system.close();
     throw error;
-  }
-}
-
-/** The log and the health port of a single server. In a cluster, the store provides them. */
-class SingleServerHealth implements ObservedStore {
-  phase: ObservedStore['phase'] = 'starting';
-  readonly collectors = [];
-  readonly #telemetry: Telemetry;
-
-  constructor(telemetry: Telemetry) {
-    this.#telemetry = telemetry;
-    telemetry.attach(this);
-    this.enter('starting', `Conclave ${packageVersion()} is starting`);
-  }
-
-  get isServing(): boolean {
-    return this.phase === 'serving';
-  }
-
-  enter(phase: ObservedStore['phase'], message: string): void {
-    const event = phase === 'serving' ? 'started' : phase;
-    this.phase = phase;
-    this.#telemetry.record({ event, level: 'info', source: 'server', message });
-  }
-
-  /** As in a cluster, a failed actor leaves the server ready, because the others still serve. */
-  async whyNotReady(): Promise<string | undefined> {
-    return this.isServing ? undefined : `the server is ${this.phase}`;
   }
 }
 

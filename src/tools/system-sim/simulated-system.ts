@@ -18,7 +18,7 @@ import { machineBinding } from '../../services/system/machine-actor.js';
 import type { SystemNames } from '../../services/system/messaging/addresses.js';
 import type { Effect, Step } from '../../services/system/stepping/stepper.js';
 import { decodeRecord, readRecord } from '../../services/system/storage/records.js';
-import { decodeRow, type Row, WriteReader } from '../../services/system/storage/rows.js';
+import { decodeRow, isLinkKey, type Row, WriteReader } from '../../services/system/storage/rows.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
 import { Application } from './application.js';
@@ -168,6 +168,8 @@ export class SimulatedSystem {
       ? this.#sim.actor(name).startWith(wrapped, options)
       : this.#sim.spawn(name, wrapped, options);
     const onStored = ([instance, record]: Row): void => {
+      // The rows of a history have no state.
+      if (isLinkKey(instance)) return;
       if (record.length === 0) {
         this.#noteRemoval(instance);
         return;

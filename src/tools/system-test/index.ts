@@ -32,7 +32,7 @@ const ADVANCE_MS_MAX = 2 ** 52 / 1000;
 export interface TestSystemOptions<
   S extends SystemDefinition = SystemDefinition,
   StubNames extends string = string,
-> extends Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit'> {
+> extends Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit' | 'onStep'> {
   /** These take precedence over the module's stubs. The stub of a promise may be asynchronous. */
   readonly stubs?: StubsFor<MachinesIn<S>, CheckTools['memory'], StubNames>;
 }
@@ -49,7 +49,13 @@ export interface TestSystem<S extends SystemDefinition = SystemDefinition>
   advance(ms: number): Promise<void>;
 }
 
-const OPTIONS: NamesOf<TestSystemOptions> = { stubs: 0, supervision: 0, onSnapshot: 0, onEmit: 0 };
+const OPTIONS: NamesOf<TestSystemOptions> = {
+  stubs: 0,
+  supervision: 0,
+  onSnapshot: 0,
+  onEmit: 0,
+  onStep: 0,
+};
 
 /**
  * Runs a system for a unit test: without threads, files or faults, and with stubs instead of its

@@ -106,7 +106,7 @@ export class TestActor {
     });
     this.#actor.start({ name, incarnation, input: undefined, records: log.records() });
     const onError = (error: unknown): void => {
-      monitor.fail('APP', `onSnapshot or onEmit threw: ${messageOf(error)}`, error);
+      monitor.fail('APP', `onSnapshot, onEmit or onStep threw: ${messageOf(error)}`, error);
     };
     this.#cleanups.push(connect(this.#parts.reader, this.#onChannel, onError));
   }

@@ -38,7 +38,7 @@ const NO_TRAFFIC = { sent: 0, duplicated: 0, dropped: 0, refused: 0, delivered: 
 /** The reports that a test prints. Exceptions reach the test as rejections instead. */
 const PRINTED_EVENTS = [OVERFLOW_EVENT, DEAD_LETTER_EVENT, IGNORED_MESSAGE_EVENT];
 
-export type HostOptions = Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit'>;
+export type HostOptions = Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit' | 'onStep'>;
 
 /** A named actor or a partition, across its incarnations. */
 interface Slot extends Placement {

@@ -110,9 +110,10 @@ test('idle: a start, a count and a list decode only the members that must run', 
     const whole = filter && { limit: Infinity, ...filter };
     return query(host, (answer) => host.queries.list(answer, whole as never));
   };
-  t.same(list({ state: 'open', after: 'a' }), [{ key: 'e', status: 'active', state: 'open' }]);
-  t.same(list({ status: 'done' }), [{ key: 'd', status: 'done', state: 'ended' }]);
+  t.has(list({ state: 'open', after: 'a' }), [{ key: 'e', status: 'active', state: 'open' }]);
+  t.has(list({ status: 'done' }), [{ key: 'd', status: 'done', state: 'ended' }]);
   t.equal(list().length, 5);
+  t.same([list({ created: [1] }).length, list({ updated: [undefined, 1] })], [5, []]);
   t.same([loads, host.published.length, host.invokes.length], [['c'], 1, 1]);
 
   host.receive(remove('b')).settle();
@@ -270,7 +271,8 @@ test('idle: the conversion pass survives a restart, and no member misses a migra
   t.same(countOf(host), { total: 6, failed: 0, states: { '': 5, waiting: 5 } });
   const counts = keys.map((it) => (contextOf(host, it) as any).count);
   t.same(counts, [100, 100, 100, 100, 100, 1]);
-  const unfit = { status: 'incompatible', limit: 9 };
+  // The member that does not fit keeps its time of creation.
+  const unfit = { status: 'incompatible', limit: 9, created: [1] };
   t.has(
     query(host, (answer) => host.queries.list(answer, unfit as never)),
     [{ key: 'f' }],

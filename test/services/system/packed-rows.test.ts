@@ -144,7 +144,10 @@ test('table: a replica that restores a snapshot in pieces continues with equal s
         const key = random.pick(['f#', ' k0 ', ' <0 ']) + random.uniform(0, 5);
         const summary =
           key[0] === 'f'
-            ? random.pick([undefined, { wakeMs: 5, birth: 1, label: 'a' }])
+            ? random.pick([
+                undefined,
+                { wakeMs: 5, birth: 1, createdMs: 2, updatedMs: 3, label: 'a' },
+              ])
             : undefined;
         const value = new Uint8Array(random.uniform(16, 200));
         const row: Row = random.bernoulli(1, 2) ? [key, NO_VALUE] : [key, value, summary];

@@ -46,6 +46,22 @@ tests:
       - { series: 'conclave_durable_overdue_seconds{instance="b"}', values: "2x30 60+60x30" }
       - { series: 'conclave_durable_queued_seconds{instance="a"}', values: "300x30 600+60x30" }
       - { series: 'conclave_durable_queued_seconds{instance="b"}', values: "300x30 600+60x30" }
+      - { series: 'conclave_system_active{instance="a",version="1"}', values: "1x10 0x50" }
+      - { series: 'conclave_system_active{instance="b",version="2"}', values: "0x11 1x18 0x30" }
+      - { series: 'conclave_system_actor_up{actor="a"}', values: "1x10 0 1x18 0x30" }
+      - { series: 'conclave_system_calls_total{actor="a",outcome="ok"}', values: "0+100x60" }
+      - { series: 'conclave_system_calls_total{actor="a",outcome="ignored"}', values: "0+50x60" }
+      - {
+          series: 'conclave_system_calls_total{actor="a",outcome="unanswered"}',
+          values: "0x30 10+10x30",
+        }
+      - { series: 'conclave_system_failed_members{actor="a"}', values: "0x10 1x3 0x15 2x30" }
+      - { series: 'conclave_system_dead_letters{actor="a"}', values: "0x10 1x3 0x15 2x30" }
+      - { series: "conclave_system_backlog_bytes", values: "40x30 60x30" }
+      - { series: "conclave_system_backlog_limit_bytes", values: "100x60" }
+      - { series: 'conclave_system_overdue_seconds{actor="a"}', values: "2x30 60+60x30" }
+      - { series: 'conclave_system_retrying_promises{actor="a"}', values: "0x10 3x4 0x14 2x30" }
+      - { series: 'conclave_system_waiting_promises{actor="a"}', values: "0x10 9x10 0x8 2x30" }
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
         eval_time: 30m
@@ -76,3 +92,12 @@ tests:
           - { labels: '{alertname="ConclaveStatechartsWaiting"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsQueued"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsOverdue"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemNoActiveServer"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemActorDown"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemCallsFailing"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemMembersFailed"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemDeadLetters"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemBacklogHigh"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemTimersOverdue"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemRetryingPromises"}', value: 1 }
+          - { labels: '{alertname="ConclaveSystemWaitingPromises"}', value: 1 }

@@ -157,7 +157,8 @@ agree('list, count, inspect and timers', async (t, { actors, families, kill, rej
   await orders.get('b').send({ type: 'pay' }, FOREVER);
   await actors.stock.waitFor(({ context }) => context['left'] === 9);
   const page = await orders.list({ ...FOREVER, state: 'open', limit: 1 });
-  t.same(page, [{ key: 'a', status: 'active', state: 'open', cursor: 'order#a' }]);
+  const times = await orders.get('a').times(FOREVER);
+  t.same(page, [{ key: 'a', status: 'active', state: 'open', ...times, cursor: 'order#a' }]);
   t.match(await orders.list({ ...FOREVER, state: 'open', cursor: 'order#a' }), [{ key: 'c' }]);
   t.match(await orders.list({ ...FOREVER, status: 'done' }), [{ key: 'b', state: 'paid' }]);
   t.match(await orders.count(FOREVER), { total: 3, failed: 0, states: { open: 2, paid: 1 } });

@@ -263,7 +263,7 @@ test('testSystem: each exception that no caller receives fails the test', async 
     t.ok(String(error).includes(text), String(error));
     t.equal(await system.close().catch((it) => it), error);
   }
-  await t.rejects(single(machine, {}, { onSnapshot: fail }).read(), /onSnapshot or onEmit threw/);
+  await t.rejects(single(machine, {}, { onSnapshot: fail }).read(), /onSnapshot, onEmit or/);
   t.throws(() => single(createMachine({ entry: fail })), { code: 'ACTOR_FAILED' });
 });
 

@@ -12,6 +12,7 @@ import type {
   Subscription,
 } from 'xstate';
 import { idOf, machineOf, READ, shardOf, type View } from '../../../../actors/durable/protocol.js';
+import type { HistoryStep } from '../../../runtime/history/history-step.js';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { BOOLEAN, checkCallOptions } from '../../../runtime/support/misspelt.js';
 import { leavesOf } from '../../../runtime/xstate/snapshots.js';
@@ -37,7 +38,6 @@ import {
   stateOf,
   suspensionOf,
 } from '../record/header.js';
-import type { HistoryStep } from '../../../runtime/history/history-step.js';
 import { copyOf } from '../record/values.js';
 import { promiseRetriesOf } from '../xstate/record.js';
 import { deadlineOf, isSetAside } from '../xstate/timers.js';

@@ -15,6 +15,7 @@ import {
   type View,
 } from '../../../../actors/durable/protocol.js';
 import { ignoresMessages, withKeys } from '../../../../actors/durable/rows.js';
+import { decodeStepBody } from '../../../runtime/history/history-step.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { LocalEvent } from '../definition.js';
 import { loadFailure, messageDropped, notFound } from '../instance-errors.js';
@@ -22,7 +23,6 @@ import { type JobHost, JobRunner } from '../jobs/job-runner.js';
 import { laterStampOf, type Standing } from '../link/own-deploys.js';
 import type { ShardLink, Tenant } from '../link/shard-link.js';
 import { headerOf, stateOf } from '../record/header.js';
-import { decodeStepBody } from '../../../runtime/history/history-step.js';
 import type { CommittedStep } from '../record/history.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
 import type { Observers } from '../xstate/observers.js';

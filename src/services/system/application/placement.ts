@@ -41,6 +41,7 @@ export interface Placement {
     ThreadInput,
     | 'name'
     | 'feed'
+    | 'reportsSteps'
     | 'counts'
     | 'links'
     | 'callers'
@@ -60,7 +61,10 @@ export function place(
   options: Omit<SystemOptions, 'module'>,
   readerHostOf?: (placed: Address) => ReaderHost,
 ): Map<Address, Placement> {
-  const { supervision, onSnapshot, onEmit, shareThreads = false, dataDir, maxMemory = 0 } = options;
+  const { supervision, shareThreads = false, dataDir, maxMemory = 0 } = options;
+  const { onSnapshot, onEmit, onStep } = options;
+  if (onStep !== undefined && typeof onStep !== 'function')
+    throw usage('onStep must be a function');
   const half = Math.floor(availableParallelism() / 2);
   const { threads = Math.max(1, Math.min(half, DEFAULT_THREADS_MAX)) } = options;
   if (!Number.isInteger(threads) || threads < 1) {
@@ -87,7 +91,8 @@ export function place(
     const directory = spec.persist ? actorPath(resolve(dataDir as string), placed) : undefined;
     const readStored = () => (directory === undefined ? new Map() : liveRowsIn(directory, name));
     const host = readerHostOf?.(placed) ?? { ...REAL_CLOCK, readStored };
-    const reader = new ThreadReader(spec.machine, { onSnapshot, onEmit, onSummary, slots }, host);
+    const listeners = { onSnapshot, onEmit, onStep, onSummary, slots };
+    const reader = new ThreadReader(spec.machine, listeners, host);
     const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
     const sharesThread = shareThreads || partition !== undefined;
     placements.set(placed, {
@@ -98,6 +103,7 @@ export function place(
       input: {
         name,
         feed: reader.counters,
+        reportsSteps: onStep !== undefined,
         counts: sharedNumbers(ACTOR_COUNTERS.length),
         links: {
           system: linkCells,

@@ -2,7 +2,10 @@
 
 import { createHash, randomInt } from 'node:crypto';
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
-import type { ClusterVersionSource } from '../../../../actors/cluster-version.js';
+import {
+  type ClusterVersionSource,
+  hasClusterVersion8,
+} from '../../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import { failureError } from '../../../runtime/host/failure.js';
@@ -10,7 +13,15 @@ import { abortable, signalOf } from '../../../runtime/support/aborted.js';
 import { ConclaveError, type RejectionReason, usage } from '../../../runtime/support/errors.js';
 import { eventDigestOf } from '../../../runtime/support/event-digest.js';
 import { checkCallOptions } from '../../../runtime/support/misspelt.js';
-import { familyCounts, filterOf, firstMembers } from '../families/member-search.js';
+import {
+  checkedLimit,
+  familyCounts,
+  filterOf,
+  firstMembers,
+  LIST_FILTERS,
+} from '../families/member-search.js';
+import { datesOf, decodeStep } from '../history/steps.js';
+import { checkTraceparent } from '../history/trace-context.js';
 import {
   APPLICATION,
   driverOf,
@@ -44,6 +55,7 @@ import {
   routeOf,
   STORED_MESSAGE_BYTES_MAX,
   type SystemMessage,
+  withTraceparent,
 } from '../messaging/messages.js';
 import { withSender } from '../messaging/peers.js';
 import type {
@@ -66,13 +78,14 @@ const IGNORED_ASK =
   '. The machine may have ignored the event, for example because the call has created a removed ' +
   "member afresh. Pass 'strict: true' or 'create: false' to make such a call reject at once";
 export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
-const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0, idempotencyKey: 0 };
-const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, status: 0, limit: 0, cursor: 0 };
+const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0, idempotencyKey: 0, traceparent: 0 };
+const LIST_OPTIONS = { ...CALL_OPTIONS, ...LIST_FILTERS };
+const HISTORY_OPTIONS = { ...CALL_OPTIONS, limit: 0 };
 const OPTIONS = {
   send: EVENT_OPTIONS,
   ask: EVENT_OPTIONS,
   remove: CALL_OPTIONS,
-  create: { ...CALL_OPTIONS, input: 0, idempotencyKey: 0 },
+  create: { ...CALL_OPTIONS, input: 0, idempotencyKey: 0, traceparent: 0 },
 };
 
 /** The options of any call that sends a message. */
@@ -99,6 +112,8 @@ export interface ReferenceOptions {
 export class References {
   /** Set when `close` is called. New calls then reject with it. */
   closed: ConclaveError | undefined;
+  /** Set for the metrics. Its result replaces the reply. */
+  observeCall: (<T>(name: Address, reply: Promise<T>) => Promise<T>) | undefined;
   readonly caller: Caller;
   readonly #endpoint: Endpoint;
   readonly #names: SystemNames;
@@ -176,6 +191,13 @@ export class References {
       getSnapshot: async (options) => read(() => true, this.checked('getSnapshot', options)),
       inspect: (options) => inspect('inspect', options) as Promise<ActorInspection>,
       timers: async (options) => (await inspect('timers', options))?.timers ?? [],
+      history: async (options = {}) => {
+        checkCallOptions('history', options, HISTORY_OPTIONS);
+        const checked = this.#limitsOf('history', options);
+        this.#requireVersion8('history()');
+        const { steps } = await reader.history(name, checkedLimit(options.limit), checked);
+        return steps.map(decodeStep);
+      },
       subscribe: (listener) => reader.subscribe(name, listener),
       waitFor: async (test, options) => {
         const checked = this.checked('waitFor', options, Infinity);
@@ -191,13 +213,16 @@ export class References {
       checkCallOptions('list', options, LIST_OPTIONS);
       const checked = this.#limitsOf('list', options);
       const filter = filterOf(name, first.machine, options);
+      const bounds = [...(filter?.created ?? []), ...(filter?.updated ?? [])];
+      if (bounds.some((it) => it !== undefined)) this.#requireVersion8('a filter by time');
       const lists = partitions.map(({ reader }) => reader.list(name, checked, filter));
       const members = firstMembers((await Promise.all(lists)).flat(), filter?.limit);
       if (filter === undefined) return members;
-      return members.map(({ key, status, state }) => ({
+      return members.map(({ key, status, state, ...times }) => ({
         key,
         status,
         state,
+        ...datesOf(times),
         cursor: memberAddress(name, key),
       }));
     };
@@ -206,7 +231,7 @@ export class References {
       get: (key): MemberRef => {
         const address = memberAddress(name, key);
         const placed = this.#names.partitionOf(name, key);
-        const { send, ask, getSnapshot, inspect, timers, subscribe, waitFor } = this.actor(
+        const { send, ask, getSnapshot, inspect, timers, history, subscribe, waitFor } = this.actor(
           address,
           placed,
         );
@@ -218,6 +243,8 @@ export class References {
           getSnapshot,
           inspect,
           timers,
+          history,
+          times: (options) => this.#times(address, placed, options),
           subscribe,
           waitFor,
           retry,
@@ -237,6 +264,23 @@ export class References {
     };
   }
 
+  async #times(
+    name: Address,
+    placed: Address,
+    options?: CallOptions,
+  ): ReturnType<MemberRef['times']> {
+    const { reader } = this.#placements.get(placed) as CalledDriver;
+    const checked = this.checked('times', options);
+    this.#requireVersion8('times()');
+    const { times } = await reader.history(name, 0, checked);
+    return times && datesOf(times);
+  }
+
+  #requireVersion8(feature: string): void {
+    if (hasClusterVersion8(this.#cluster)) return;
+    throw usage(`${feature} needs cluster version 8; finish the upgrade of all servers first`);
+  }
+
   async #retry(name: Address, placed: Address, options?: CallOptions): Promise<AnyMachineSnapshot> {
     const { reader } = this.#placements.get(placed) as CalledDriver;
     const result = await reader.inspect('retry', name, this.checked('retry', options));
@@ -247,26 +291,37 @@ export class References {
     throw new ConclaveError('ACTOR_FAILED', `${message}. Fix the cause, or remove it`, { cause });
   }
 
-  async #call(
+  #call(
+    method: keyof typeof CALL_KINDS,
+    name: Address,
+    event: AnyEventObject,
+    options: SendingOptions | undefined,
+  ): Promise<AnyEventObject> {
+    const reply = this.#request(method, name, event, options);
+    return this.observeCall === undefined ? reply : this.observeCall(name, reply);
+  }
+
+  async #request(
     method: keyof typeof CALL_KINDS,
     name: Address,
     event: AnyEventObject,
     options: SendingOptions | undefined,
   ): Promise<AnyEventObject> {
     const wanted = checkedCall(method, name, options);
-    const { timeoutMs, signal, isStrict, mayCreate, input, idempotencyKey } = wanted;
+    const { timeoutMs, signal, isStrict, mayCreate, input, idempotencyKey, traceparent } = wanted;
     const driver = driverOf(this.#names, name);
     const isNumbered = this.#placements.get(driver)?.persists ?? true;
     if (idempotencyKey !== undefined && !isNumbered) throw keyWithoutPersist(name);
     assertEvent(event);
     const headerBytes = isNumbered ? headerBytesOf(idempotencyKey) : undefined;
-    const body = encodeMessage(
+    let body = encodeMessage(
       CALL_KINDS[method],
       event,
       { isStrict, mayCreate, input, headerBytes },
       this.#cluster,
     );
     if (body.length > STORED_MESSAGE_BYTES_MAX) throw oversizedError(event, 'of a call');
+    if (traceparent !== undefined) body = withTraceparent(body, traceparent);
     const key =
       idempotencyKey === undefined
         ? undefined
@@ -339,9 +394,14 @@ function checkedCall(
   method: keyof typeof CALL_KINDS,
   name: Address,
   options: SendingOptions = {},
-): Required<CallOptions> & MessageOptions & Pick<EventOptions, 'idempotencyKey'> {
+): Required<CallOptions> & MessageOptions & Pick<EventOptions, 'idempotencyKey' | 'traceparent'> {
   checkCallOptions<CallOptions>(method, options, OPTIONS[method]);
-  const { strict = false, create, idempotencyKey } = method === 'remove' ? {} : options;
+  const {
+    strict = false,
+    create,
+    idempotencyKey,
+    traceparent,
+  } = method === 'remove' ? {} : options;
   if (typeof strict !== 'boolean') throw usage(`'strict' of ${method} must be true or false`);
   const { mayCreate, input } = creationOf(
     method,
@@ -355,9 +415,10 @@ function checkedCall(
   if (idempotencyKey !== undefined && !isKey(idempotencyKey)) {
     throw usage(`idempotencyKey must be a Unicode string of 1 to ${KEY_LENGTH_MAX} characters`);
   }
+  if (traceparent !== undefined) checkTraceparent(traceparent);
   const timeoutMs = timeoutOf(method, options);
   const signal = signalOf(options);
-  return { timeoutMs, signal, isStrict: strict, mayCreate, input, idempotencyKey };
+  return { timeoutMs, signal, isStrict: strict, mayCreate, input, idempotencyKey, traceparent };
 }
 
 /** Stored keys depend on this function, so its results must never change. */

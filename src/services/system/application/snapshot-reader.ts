@@ -16,7 +16,7 @@ import {
   unixMs,
 } from '../../../runtime/support/timers.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
-import type { MemberFilter, MemberStatus } from '../host.js';
+import type { HistoryReport, MemberFilter, MemberStatus } from '../host.js';
 import type { StoredLetter } from '../links/dead-letters.js';
 import type { LetterQuery } from '../links/letter-index.js';
 import type { CallOptions, MachineRef } from '../options.js';
@@ -124,6 +124,13 @@ export abstract class SnapshotReader {
       const decoded = this.#decode(name, answer.state);
       if (decoded instanceof Error) throw decoded;
       resolve(answer.run && inspectionOf(decoded, answer.run));
+    });
+  }
+
+  history(name: Address, limit: number, options: Required<CallOptions>): Promise<HistoryReport> {
+    const what = `the read of the history of '${name}'`;
+    return this.query(what, { type: 'history', name, limit }, options, (answer, resolve) => {
+      if (answer.type === 'history') resolve(answer);
     });
   }
 

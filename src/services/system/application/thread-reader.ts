@@ -8,6 +8,8 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import { readSteps } from '../history/history-rows.js';
+import { committedStepOf } from '../history/steps.js';
 import { lettersIn } from '../links/dead-letters.js';
 import { memberOf } from '../messaging/addresses.js';
 import { decodeMessage, type SystemMessage } from '../messaging/messages.js';
@@ -55,7 +57,7 @@ interface Exit {
 
 type Rows = ReadonlyMap<RowKey, Uint8Array>;
 
-type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit']: SystemOptions[Name] } & {
+type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit' | 'onStep']: SystemOptions[Name] } & {
   readonly onSummary?: ((summary: FeedSummary) => void) | undefined;
   readonly slots: PromiseSlots;
 };
@@ -170,7 +172,12 @@ export class ThreadReader extends SnapshotReader {
       read().then(asker.answer, asker.fail);
     };
     if (request.type === 'inspect') fromRows((rows) => this.#inspection(request.name, rows, exit));
-    else if (request.type === 'letters') {
+    else if (request.type === 'history' && request.limit > 0) {
+      fromRows((rows) => ({
+        type: 'history',
+        steps: readSteps(rows, request.name, request.limit),
+      }));
+    } else if (request.type === 'letters') {
       fromRows((rows) => ({ type: 'letters', letters: lettersIn(rows) }));
     } else if (request.type === 'backup') asker.answer({ type: 'backup', batch: undefined });
     else if (request.type === 'repair') {
@@ -214,6 +221,7 @@ export class ThreadReader extends SnapshotReader {
     const { onEmit, onSnapshot } = this.#listeners;
     if (report.type === 'opened') return;
     if (report.type === 'summary') this.#listeners.onSummary?.(report);
+    else if (report.type === 'stepped') this.#listeners.onStep?.(committedStepOf(report.step));
     else if (report.type === 'emitted') {
       onEmit?.(report.name, (decodeMessage(report.payload) as SystemMessage).event);
     } else if (report.type === 'changed') {

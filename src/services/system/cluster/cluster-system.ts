@@ -14,6 +14,7 @@ import type { ShardedTopology } from '../../../store/topology/sharded-topology.j
 import { checkedClose, DEFAULT_DRAIN } from '../application/application.js';
 import { type BackupLimits, Backups } from '../application/backup.js';
 import type { SystemHealth } from '../application/health.js';
+import { actorMetrics, callMetrics } from '../application/metrics.js';
 import type { References } from '../application/references.js';
 import { REAL_CLOCK } from '../application/snapshot-reader.js';
 import type { CloseOptions, RunningSystem } from '../options.js';
@@ -118,9 +119,13 @@ export class ClusterSystem {
       void this.#check.follow(localMemory, () => server.view().table.version !== version);
     await this.#untilStarted(new StartRule(server, ports));
     store.onClose({ beforeHandOver: () => this.leave() });
-    store.replicas.health.collectors.push({
-      collect: (add) => add('system_active', server.role === 'active', { version }),
-    });
+    if (options.telemetry !== undefined) {
+      store.replicas.health.collectors.push(
+        callMetrics(this.#references),
+        actorMetrics(() => (server.role === 'active' ? this.#drivers?.opened : undefined)),
+        { collect: (add) => add('system_active', server.role === 'active', { version }) },
+      );
+    }
     this.#running = this.#runningSystem();
     await this.#callerPort.openDirectory(this.#dataDir, (it) => store.replicas.warn('system', it));
     if (options.onOperator !== undefined) {

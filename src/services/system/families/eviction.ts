@@ -19,6 +19,9 @@ export class Member extends MachineInstance {
   summary: Summary | undefined;
   /** See `Summary.birth`. */
   birth = 0;
+  /** See `Summary`. */
+  createdMs = 0;
+  updatedMs = 0;
   /** Whether a message or a read has reached it since the eviction last examined it. */
   isUsed = false;
   /** The size of its record, as the eviction has last counted it. */

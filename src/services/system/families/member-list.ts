@@ -5,16 +5,17 @@
  */
 import { matchesState, type StateValue } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
-import type { MemberFilter, MemberStatus } from '../host.js';
+import type { MemberFilter, MemberStatus, TimeBounds } from '../host.js';
 import type { MachineInstance } from '../instance.js';
 import { memberAddress } from '../messaging/addresses.js';
 import type { RowLog } from '../storage/row-log.js';
+import type { Member } from './eviction.js';
 import { MemberOrder, memberKey } from './member-order.js';
 import { isDoneLabel, valueOfLabel } from './summaries.js';
 
 export interface ListParts {
   readonly family: string;
-  readonly loaded: ReadonlyMap<Address, MachineInstance>;
+  readonly loaded: ReadonlyMap<Address, Member>;
   /** Undefined for a family without `persist`. */
   readonly log: RowLog | undefined;
 }
@@ -22,6 +23,8 @@ export interface ListParts {
 interface Found {
   readonly status: MemberStatus['status'];
   readonly state: StateValue | undefined;
+  readonly createdMs: number;
+  readonly updatedMs: number;
 }
 
 export class MemberList {
@@ -81,15 +84,26 @@ export class MemberList {
 
   #find(name: Address): Found | undefined {
     const member = this.#parts.loaded.get(name);
-    if (member !== undefined)
-      return { status: statusOf(member), state: member.lastSnapshot?.value };
-    const { label } = this.#parts.log?.get(name)?.[2] ?? {};
-    if (label === undefined) return undefined;
-    return { status: isDoneLabel(label) ? 'done' : 'active', state: valueOfLabel(label) };
+    if (member !== undefined) {
+      const { createdMs, updatedMs } = member;
+      return { status: statusOf(member), state: member.lastSnapshot?.value, createdMs, updatedMs };
+    }
+    const summary = this.#parts.log?.get(name)?.[2];
+    if (!summary?.label) return undefined;
+    const { label, createdMs, updatedMs } = summary;
+    const status = isDoneLabel(label) ? 'done' : 'active';
+    return { status, state: valueOfLabel(label), createdMs, updatedMs };
   }
 }
 
-function matches({ status, state }: Found, filter: MemberFilter): boolean {
+/** An unknown time matches no filter. */
+function isWithin(ms: number, [since, before]: TimeBounds = []): boolean {
+  if (since === undefined && before === undefined) return true;
+  return ms > 0 && ms >= (since ?? 0) && ms < (before ?? Infinity);
+}
+
+function matches({ status, state, createdMs, updatedMs }: Found, filter: MemberFilter): boolean {
+  if (!isWithin(createdMs, filter.created) || !isWithin(updatedMs, filter.updated)) return false;
   if (filter.status !== undefined && status !== filter.status) return false;
   if (filter.state === undefined) return true;
   // As in `count`, a failed member is in no state, unless the caller asks for failed members.

@@ -1,6 +1,7 @@
 /** The filters and pages of a family's `list`, and the result of its `count`. */
 import type { AnyStateMachine, StateValue } from 'xstate';
 import { pathOf } from '../../../runtime/chart-model/paths.js';
+import { boundOf, TIME_FILTERS } from '../../../runtime/history/time-filters.js';
 import { usage } from '../../../runtime/support/errors.js';
 import { listOf } from '../../../runtime/support/list-of.js';
 import { type MemberCounts, sumOfCounts } from '../../../runtime/trace/samples.js';
@@ -10,6 +11,8 @@ import { MEMBER_STATUSES, type MemberFilter, type MemberStatus } from '../host.j
 import { memberOf } from '../messaging/addresses.js';
 import type { MemberListOptions } from '../options.js';
 
+export const LIST_FILTERS = { state: 0, status: 0, limit: 0, cursor: 0, ...TIME_FILTERS };
+
 /** Returns undefined for a plain list. Throws `USAGE` for a bad option. */
 export function filterOf(
   family: string,
@@ -17,7 +20,7 @@ export function filterOf(
   options: MemberListOptions,
 ): MemberFilter | undefined {
   // The first page of a loop has `cursor: undefined`, and needs the same items as the others.
-  if (!['state', 'status', 'limit', 'cursor'].some((name) => name in options)) return undefined;
+  if (!Object.keys(LIST_FILTERS).some((name) => name in options)) return undefined;
   const { state, status, cursor } = options;
   if (state !== undefined) checkState(family, machine, state);
   if (status !== undefined && !MEMBER_STATUSES.includes(status)) {
@@ -29,7 +32,9 @@ export function filterOf(
     const remedy = "pass the 'cursor' of a listed member, or omit it";
     throw usage(`the cursor is not valid for the family '${family}'; ${remedy}`);
   }
-  return { state, status, limit, after: last?.key };
+  const created = [boundOf(options, 'createdSince'), boundOf(options, 'createdBefore')] as const;
+  const updated = [boundOf(options, 'updatedSince'), boundOf(options, 'updatedBefore')] as const;
+  return { state, status, limit, after: last?.key, created, updated };
 }
 
 /** Throws `USAGE` unless the value is the size of a page. */

@@ -18,12 +18,14 @@ import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import type { SystemFamily } from '../define.js';
 import { incompatibleError } from '../deploys/state-loader.js';
 import { type DriverParts, driverBinding, MachineDriver } from '../driver.js';
+import { deleteHistory } from '../history/history-rows.js';
 import type {
   InstanceReport,
   MemberFilter,
   MemberQueries,
   MemberStatus,
   PartitionHost,
+  StoredTimes,
 } from '../host.js';
 import { CREATION, type MachineInstance, type StepFailure } from '../instance.js';
 import { KEY_LENGTH_MAX, memberAddress, memberOf, ownerOf } from '../messaging/addresses.js';
@@ -194,12 +196,17 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.#setExpiry(member, Math.max(1, micros));
   }
 
+  updated(member: Member): void {
+    member.updatedMs = this.turnUnixMs();
+  }
+
   store(member: Member): void {
-    const { name, record, birth, finishedMs, stage } = member;
+    const { name, record, birth, createdMs, updatedMs, finishedMs, stage } = member;
     assert(stage.stepper !== undefined && record !== undefined, 'only a step changes a record');
     const { state } = stage.stepper;
     state.finishedMs = finishedMs;
-    const summary = { wakeMs: wakeMsOf(this.spec, state), birth, label: labelOf(state.snapshot) };
+    const wakeMs = wakeMsOf(this.spec, state);
+    const summary = { wakeMs, birth, createdMs, updatedMs, label: labelOf(state.snapshot) };
     member.summary = this.#rows.store(name, record, summary);
     this.#eviction.onWrite(member);
   }
@@ -242,6 +249,11 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   protected deadlineOf(member: Member, timer: string): Micros | undefined {
     return this.#timers.deadlineOf(member, timer);
+  }
+
+  protected timesOf(name: Address): StoredTimes | undefined {
+    const member = this.#current(name);
+    return member && { createdMs: member.createdMs, updatedMs: member.updatedMs };
   }
 
   protected exists(member: Address): boolean {
@@ -325,6 +337,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     super.write();
     this.#eviction.run();
     const dueAt = Math.min(this.#timers.next() ?? Infinity, this.#idle.nextAt);
+    this.publishDueTime(dueAt);
     const next = this.#pacer.timeOf(dueAt === Infinity ? undefined : dueAt);
     if (next === this.#alarm) return;
     this.#alarm = next;
@@ -353,6 +366,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const member = new Member(name, this, record);
     member.summary = summary;
     member.birth = summary?.birth ?? 0;
+    member.createdMs = summary?.createdMs ?? 0;
+    member.updatedMs = summary?.updatedMs ?? 0;
     if (this.log.hasChanges) this.outbox.holdBack();
     this.#add(member);
     if ('misfit' in converted) member.stop({ name: 'incompatible', misfit: converted.misfit });
@@ -557,7 +572,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   #create(delivery: Delivery): Member | Rejection {
-    const { to: name, event, mayCreate, input, caller, linkFlags } = delivery;
+    const { to: name, event, mayCreate, caller, linkFlags } = delivery;
     const { membersMax = MEMBERS_MAX[this.spec.persist ? 'persistent' : 'volatile'] } = this.spec;
     const absent = (code: ErrorCode, problem: string): Rejection => {
       return { reason: 'absent', error: new ConclaveError(code, problem) };
@@ -578,7 +593,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
     const member = new Member(name, this);
     member.birth = ++this.#lastBirth;
-    const cause = member.start(undefined, CREATION, input)?.error;
+    member.createdMs = member.updatedMs = this.turnUnixMs();
+    const cause = member.start(undefined, CREATION, delivery)?.error;
     if (cause === undefined) {
       this.#add(member);
       this.#list.onCreation(name);
@@ -617,6 +633,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (this.spec.persist) {
       this.outbox.holdBack();
       this.log.set(name, undefined);
+      // An earlier version of the module may have had the option `history`.
+      deleteHistory(this.historyRows, name);
     }
     this.links?.onRemoval(name);
     this.outbox.whenStored(() => {

@@ -109,7 +109,7 @@ export class StoredMembers {
     const names = isOutdated ? log.keys('member') : log.keys('member', { upTo: 0 });
     for (const name of isOutdated || labels.has('') ? names : []) {
       const stored = log.get(name) as Row;
-      if (!isOutdated && stored[2] !== undefined) continue;
+      if (!isOutdated && stored[2]?.label) continue;
       const member = this.convert(stored, loader);
       if ('misfit' in member) this.misfits.add(name, member.misfit);
       addToCount(labels, stored[2]?.label ?? '', -1);

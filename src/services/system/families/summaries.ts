@@ -16,6 +16,9 @@ import { LABEL_LENGTH_MAX, memberHeaderBytes, type Row, type Summary } from '../
 /** A timer may be this much longer than its delay before the clock counts as set back. */
 const CLOCK_TOLERANCE_MS = 1000;
 
+/** A summary with these fields only keeps the member's times. Its member is never idle. */
+const NO_LABEL = { wakeMs: 0, label: '' };
+
 /** The most that a conversion changes, in ascending order. */
 export const CHANGES = ['nothing', 'summaries', 'records'] as const;
 export type Changes = (typeof CHANGES)[number];
@@ -33,13 +36,21 @@ export function convertedMember(
   { sinceMs, hasSummary }: { readonly sinceMs?: number | undefined; readonly hasSummary: boolean },
 ): ConvertedMember {
   const loaded = loader.load(name, record, memberHeaderBytes(name), sinceMs);
-  // Each start loads a member without a summary, and so finds that it does not fit.
+  // Each start loads a member without a label, and so finds that it does not fit.
   if ('problem' in loaded) {
-    return { row: [name, record], changes: stored ? 'summaries' : 'nothing', misfit: loaded };
+    const row: Row = [name, record, stored && { ...stored, ...NO_LABEL }];
+    return { row, changes: stored?.label ? 'summaries' : 'nothing', misfit: loaded };
   }
   const { state, record: value = record } = loaded;
   const wakeMs = storedWakeMsOf(loader.spec, state, loader.unixMs());
-  const wanted = { wakeMs, birth: stored?.birth ?? 0, label: labelOf(state.snapshot) };
+  const wanted = {
+    birth: 0,
+    createdMs: 0,
+    updatedMs: 0,
+    ...stored,
+    wakeMs,
+    label: labelOf(state.snapshot),
+  };
   const summary = hasSummary ? ifStorable([name, value], wanted) : undefined;
   const isSame = summary?.wakeMs === stored?.wakeMs && summary?.label === stored?.label;
   const changes = value !== record ? 'records' : isSame ? 'nothing' : 'summaries';
@@ -82,9 +93,10 @@ export function valueOfLabel(label: string): StateValue {
   return JSON.parse(label.slice(1));
 }
 
-/** Returns undefined if the row has no space for the summary. That member is never idle. */
+/** If the row has no space for the label, or for the whole summary, the result lacks that. */
 export function ifStorable([name, record]: Row, summary: Summary): Summary | undefined {
   const { label } = summary;
   const rowBytes = memberHeaderBytes(name, label) + record.length;
-  return label.length <= LABEL_LENGTH_MAX && rowBytes <= RECORD_BYTES_MAX ? summary : undefined;
+  if (label.length <= LABEL_LENGTH_MAX && rowBytes <= RECORD_BYTES_MAX) return summary;
+  return label === '' ? undefined : ifStorable([name, record], { ...summary, ...NO_LABEL });
 }

@@ -24,7 +24,7 @@ import type { KeptMessage } from '../storage/link-rows.js';
 import type { Row } from '../storage/rows.js';
 import { DeadLetters, endsOf } from './dead-letters.js';
 import { HeldMessages } from './held-messages.js';
-import { type LinkDriver, OWN_CELLS, SYSTEM_CELLS } from './link-host.js';
+import { type LinkDriver, type LinkMemory, OWN_CELLS, SYSTEM_CELLS } from './link-host.js';
 import { MUTEX_TIMER, PoisonGuard } from './poison-guard.js';
 import { Receivers } from './receivers.js';
 import { LINK_TIMER, Senders, unknownReceiver } from './senders.js';
@@ -35,6 +35,15 @@ const BACKLOG_BYTES_MAX = limit('links.backlogBytes', 256 * 1024 * 1024, [1, 16 
 const BACKLOG_UNIT_BYTES = 4096;
 export const BACKLOG_REMEDY =
   'see health(), repair the receivers, and retry or discard the dead letters';
+
+/** The size of all waiting messages and dead letters of the system. */
+export function backlogBytesOf({ system }: LinkMemory): number {
+  return (system[SYSTEM_CELLS.backlog] as number) * BACKLOG_UNIT_BYTES;
+}
+
+export function backlogLimitOf({ system }: LinkMemory): number {
+  return Math.min(BACKLOG_BYTES_MAX(), system[SYSTEM_CELLS.backlogShare] || Infinity);
+}
 
 export class Links {
   readonly held: HeldMessages;
@@ -68,20 +77,15 @@ export class Links {
   }
 
   get isFull(): boolean {
-    const units = this.#driver.host.memory.system[SYSTEM_CELLS.backlog] as number;
+    const { memory } = this.#driver.host;
     const unsealedUnits = Math.floor(this.#unsealedBytes / BACKLOG_UNIT_BYTES);
-    return (units + unsealedUnits) * BACKLOG_UNIT_BYTES > this.#backlogBytesMax;
-  }
-
-  get #backlogBytesMax(): number {
-    const share = this.#driver.host.memory.system[SYSTEM_CELLS.backlogShare] || Infinity;
-    return Math.min(BACKLOG_BYTES_MAX(), share);
+    return backlogBytesOf(memory) + unsealedUnits * BACKLOG_UNIT_BYTES > backlogLimitOf(memory);
   }
 
   /** Returns the refusal of a call, if the backlog is full. */
   backlogError(): ConclaveError | undefined {
     if (!this.isFull) return undefined;
-    const mebibytes = Number((this.#backlogBytesMax / 2 ** 20).toFixed(2));
+    const mebibytes = Number((backlogLimitOf(this.#driver.host.memory) / 2 ** 20).toFixed(2));
     const problem = `its waiting messages and dead letters exceed ${mebibytes} MiB`;
     const message = `the system takes no calls, because ${problem}; ${BACKLOG_REMEDY}`;
     return new ConclaveError('LIMIT', message);

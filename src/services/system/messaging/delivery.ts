@@ -1,7 +1,7 @@
 /** Decodes a message that has arrived, and names its two ends as the machines do. */
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import { replyAddress, senderAddress } from './addresses.js';
-import { decodeMessage, routeOf, type SystemMessage } from './messages.js';
+import { decodeMessage, routeOf, type SystemMessage, traceparentIn } from './messages.js';
 
 export interface Delivery extends SystemMessage {
   readonly from: Address;
@@ -10,6 +10,7 @@ export interface Delivery extends SystemMessage {
   readonly caller: Address | undefined;
   /** Only for a message of a reliable link: its flags (`frames.ts`). */
   readonly linkFlags: number | undefined;
+  readonly traceparent: string | undefined;
 }
 
 /** The parts of an envelope that a stored message has too. */
@@ -43,5 +44,7 @@ function decode(
   const route = routeOf(addressed.payload);
   const from = senderAddress(addressed, route);
   const to = route?.to ?? addressed.to;
-  return { kind, event, isStrict, mayCreate, input, from, to, caller, linkFlags: link?.flags };
+  const traceparent = traceparentIn(addressed.payload);
+  const linkFlags = link?.flags;
+  return { kind, event, isStrict, mayCreate, input, from, to, caller, linkFlags, traceparent };
 }

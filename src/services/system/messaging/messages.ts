@@ -6,6 +6,9 @@
  * The label is the start of the event's type. It comes first because the live view sees only the
  * first bytes of a payload. The event is in the format of `runtime/structured/`.
  *
+ * A message with a `traceparent` has it at the end of its label, after the type and enough zeros to
+ * fill the longest label. Release 0.10.0 skips the label, so it can read such a message too.
+ *
  * If the message has the input of a new member, the pair `[event, input]` replaces the event.
  *
  * A call may have a header after its label, as a byte for the length and a `call-header.ts`.
@@ -38,6 +41,7 @@ const MARK = 0xe5;
 const ROUTED_MARK = 0xe6;
 const HEADER_BYTES = 3;
 const LABEL_BYTES_MAX = 60;
+const TRACED_LABEL_BYTES = LABEL_BYTES_MAX + 55;
 
 /** A kind's position is its code. */
 const KINDS = [
@@ -250,7 +254,26 @@ export function refusalOf(
 
 /** Needs only the first 64 bytes. Returns undefined if the payload is in another format. */
 export function labelOf(payload: Uint8Array): string | undefined {
-  return kindOf(payload) && decoder.decode(payload.subarray(HEADER_BYTES, labelEnd(payload)));
+  if (kindOf(payload) === undefined) return undefined;
+  const end = Math.min(labelEnd(payload), HEADER_BYTES + LABEL_BYTES_MAX);
+  const text = decoder.decode(payload.subarray(HEADER_BYTES, end));
+  return payload[2] === TRACED_LABEL_BYTES ? text.replace(/\0+$/, '') : text;
+}
+
+/** Adds a valid `traceparent` to a result of `encodeMessage`. */
+export function withTraceparent(payload: Uint8Array, traceparent: string): Uint8Array {
+  const rest = payload.subarray(labelEnd(payload));
+  const traced = new Uint8Array(HEADER_BYTES + TRACED_LABEL_BYTES + rest.length);
+  traced.set(payload.subarray(0, labelEnd(payload)));
+  traced[2] = TRACED_LABEL_BYTES;
+  encoder.encodeInto(traceparent, traced.subarray(HEADER_BYTES + LABEL_BYTES_MAX));
+  traced.set(rest, HEADER_BYTES + TRACED_LABEL_BYTES);
+  return traced;
+}
+
+export function traceparentIn(payload: Uint8Array): string | undefined {
+  if (payload[2] !== TRACED_LABEL_BYTES) return undefined;
+  return decoder.decode(payload.subarray(HEADER_BYTES + LABEL_BYTES_MAX, labelEnd(payload)));
 }
 
 /** Whether the payload is a message with one of the `CALL_KINDS`. */

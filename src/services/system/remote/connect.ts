@@ -15,6 +15,7 @@ import {
 } from '../../../store/remote/first-connection.js';
 import { NODE_PORTS } from '../../../store/remote/node-ports.js';
 import { ServerConnector } from '../../../store/remote/server-connector.js';
+import type { ProcessTelemetry } from '../application/process-telemetry.js';
 import { CallerLink } from '../cluster/calls/caller-link.js';
 import type { Admission } from '../cluster/calls/messages.js';
 import { RemoteApplication } from '../cluster/calls/remote-application.js';
@@ -24,7 +25,11 @@ import type { ConnectedSystem, ConnectSystemOptions } from './connected-system.j
 import { CHECK_DIRECTORY, directoryFailure, routeToDirectory } from './directory-route.js';
 import { OutlinedReferences } from './outlined-references.js';
 
-const OPTIONS: NamesOf<ConnectSystemOptions> = { ...CONNECT_OPTIONS, dataDir: STRING };
+const OPTIONS: NamesOf<ConnectSystemOptions> = {
+  ...CONNECT_OPTIONS,
+  dataDir: STRING,
+  telemetry: 0,
+};
 const DRAIN_MS = 2_000;
 const POLL_MS = 10;
 
@@ -43,8 +48,15 @@ export function connect(
   if (dataDir !== undefined && certs !== undefined) {
     throw usage("'certs' is only for 'servers'; leave it out with 'dataDir'");
   }
-  return abortableStart('connectSystem', signalOf(options), () => {
-    return withinConnectTimeout(options, (over) => new RemoteCaller(options).open(over, roundsMax));
+  return abortableStart('connectSystem', signalOf(options), async () => {
+    const open = (telemetry?: ProcessTelemetry): Promise<ConnectedSystem> =>
+      withinConnectTimeout(options, (over) =>
+        new RemoteCaller(options).open(over, roundsMax, telemetry),
+      );
+    if (options.telemetry === undefined) return open();
+    const { ProcessTelemetry } = await import('../application/process-telemetry.js');
+    const telemetry = new ProcessTelemetry(options.telemetry);
+    return telemetry.watch(open(telemetry));
   });
 }
 
@@ -103,7 +115,11 @@ class RemoteCaller {
     this.#admitted.promise.catch(() => {});
   }
 
-  async open(over: AbortSignal, roundsMax: number): Promise<ConnectedSystem> {
+  async open(
+    over: AbortSignal,
+    roundsMax: number,
+    telemetry?: ProcessTelemetry,
+  ): Promise<ConnectedSystem> {
     try {
       await this.#dial(over, roundsMax);
       if (!hasClusterVersion8(this.#cluster)) {
@@ -122,6 +138,7 @@ class RemoteCaller {
       this.#closing ??= this.#close();
       return this.#closing;
     };
+    telemetry?.collectFrom(this.#references.references);
     const health = () => this.#health();
     return { ...this.#references.all, health, close, [Symbol.asyncDispose]: close };
   }

@@ -1,5 +1,6 @@
 /** The types of `connectSystem`. */
 import type { ConnectOptions } from '../../../store/remote/first-connection.js';
+import type { Telemetry } from '../../../store/telemetry/telemetry.js';
 import type { SystemDefinition } from '../define.js';
 import type { RunningSystem } from '../options.js';
 
@@ -12,6 +13,8 @@ import type { RunningSystem } from '../options.js';
 export interface ConnectSystemOptions extends Partial<ConnectOptions> {
   /** The data directory of a system that runs on this machine, as the same OS user. */
   readonly dataDir?: string;
+  /** Exports the metrics of this process's calls; see `startTelemetry`. */
+  readonly telemetry?: Telemetry | undefined;
 }
 
 /**

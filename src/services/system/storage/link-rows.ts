@@ -9,7 +9,7 @@ import type { Failure } from '../../../runtime/host/failure.js';
 import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
 import type { LinkMessage } from '../messaging/frames.js';
 import { LOSSLESS } from '../messaging/messages.js';
-import { IDEMPOTENCY_KEY, LINK_KEY, type Row, type RowKey } from './rows.js';
+import { HISTORY, IDEMPOTENCY_KEY, LINK_KEY, type Row, type RowKey } from './rows.js';
 
 export const ROW = {
   /** A packet of `frames.ts` that has no acknowledgment. The number is its first message's. */
@@ -30,6 +30,8 @@ export const ROW = {
   key: IDEMPOTENCY_KEY,
   /** The `StoredCode` of `families/stored-members.ts`. It has no name. From cluster version 8. */
   code: 'v',
+  /** A part of the history of the actor or member with this name; see `history-rows.ts`. */
+  history: HISTORY,
 } as const;
 
 type RowKind = (typeof ROW)[keyof typeof ROW];
@@ -74,7 +76,7 @@ export function rowsOf(kind: RowKind, rows: Iterable<Row>): LinkRow[] {
 
 /** Whether a key has the form of `rowKey`. */
 export function isRowOfLinks(key: RowKey): boolean {
-  return /^ [>=<?!~ckv]\d+ /.test(key);
+  return /^ [>=<?!~ckvh]\d+ /.test(key);
 }
 
 /** Whether the row has messages, whose loss the user would notice. */

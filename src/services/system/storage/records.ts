@@ -85,6 +85,8 @@ export interface Timer {
   readonly owner?: number;
   /** The number of the child that receives the event, or with `attempt`, `Invoke.child`. */
   readonly child?: number;
+  /** Only for a message to another actor; see `trace-context.ts`. */
+  traceparent?: string;
 }
 
 /** How an invoke has ended. */
@@ -105,6 +107,8 @@ export interface Invoke extends LogicName {
   readonly attempt?: number;
   /** The error of the previous attempt; see `encodeError`. From cluster version 8. */
   lastError?: Uint8Array;
+  /** See `trace-context.ts`. */
+  traceparent?: string;
   /** Only under a `concurrency` limit: the Unix time at which the machine entered its state. */
   sinceMs?: number;
   /** Its number in the table of children. Without one, a state of the root declares the invoke. */
@@ -219,10 +223,12 @@ export function encodeSnapshot(
   cluster?: ClusterVersionSource,
 ): Uint8Array {
   const record = recordOf({ timers: [], invokes: [], ...work, snapshot });
-  return withVersion(
-    formatOf(snapshot, undefined),
-    encodeStructured(record, forCluster(READ_ONLY, cluster), encodeInPool),
-  );
+  return withVersion(formatOf(snapshot, undefined), encodeForReading(record, cluster));
+}
+
+/** Omits functions instead of refusing them. The result is a view of a pool, so copy it. */
+export function encodeForReading(value: unknown, cluster?: ClusterVersionSource): Uint8Array {
+  return encodeStructured(value, forCluster(READ_ONLY, cluster), encodeInPool);
 }
 
 /**

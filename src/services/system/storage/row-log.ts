@@ -3,8 +3,9 @@
  * are one atomic write. Compaction appends all live rows again, a few in each turn, and then lets
  * the log delete everything before them.
  *
- * Members and idempotency keys are packed. A read of such a row looks in three places, newest
- * first: the changes of this turn, the writes that a replica has yet to apply, and the packed rows.
+ * Members, idempotency keys and histories are packed. A read of such a row looks in three places,
+ * newest first: the changes of this turn, the writes that a replica has yet to apply, and the
+ * packed rows.
  */
 import { briefBytes } from '../../../../actors/codec/bytes.js';
 import type { StoragePort } from '../../../../actors/ports.js';
@@ -48,7 +49,7 @@ const SLACK_BYTES = {
 };
 /** Each step of a compaction copies this much, plus twice what has changed since the last step. */
 const COPIED_BYTES_MIN = limit('rows.copiedBytes', 256 * 1024, [1, 512]);
-const LAZY_KINDS: readonly LazyKind[] = ['member', 'key'];
+const LAZY_KINDS: readonly LazyKind[] = ['member', 'key', 'history'];
 
 type OwnerKind = keyof typeof SLACK_BYTES;
 
@@ -160,7 +161,7 @@ export class RowLog {
     for (const [key, { value }] of this.#eager) if (isLinkKey(key)) yield [key, value];
   }
 
-  /** Returns the row of a member or an idempotency key, as the last `set` has left it. */
+  /** Returns a row that is not eager, as the last `set` has left it. */
   get(key: RowKey): Row | undefined {
     const row = this.#changes.get(key) ?? this.#unapplied.get(key);
     if (row !== undefined) return row[1].length > 0 ? row : undefined;

@@ -7,7 +7,7 @@
  *     2        length of the key (two bytes) | escaped key of a member | record of `records.ts`
  *     4        length of the key (two bytes) | key | a value of the links (`link-rows.ts`)
  *     16       like 2, with a `Summary` before the record; from cluster version 8:
- *              `wakeMs` | `birth` | length of the label (two bytes) | `label`
+ *              `wakeMs` | `birth` | `createdMs` | `updatedMs` | length (two bytes) | `label`
  *
  * An empty value deletes its row. The records of one write are stored together or not at all: the
  * two high bits of the type byte say whether the write has an earlier or a later record, and a
@@ -29,13 +29,22 @@ const KEY_AT = 3;
 export const LINK_KEY = ' ';
 /** The kind of an idempotency key's row; see `link-rows.ts`. Its value starts with a time. */
 export const IDEMPOTENCY_KEY = 'k';
-/** The positions in a summary. Its two numbers are little-endian doubles. */
-const SUMMARY = { wakeMs: 0, birth: 8, labelLength: 16, label: 18 } as const;
+/** The kind of a history's rows. From cluster version 8. */
+export const HISTORY = 'h';
+/** The positions in a summary. Its four numbers are little-endian doubles. */
+const SUMMARY = {
+  wakeMs: 0,
+  birth: 8,
+  createdMs: 16,
+  updatedMs: 24,
+  labelLength: 32,
+  label: 34,
+} as const;
 /** A member with a longer label has no summary. */
 export const LABEL_LENGTH_MAX = 8192;
 
 /** A driver reads its `eager` rows at its start, and each other row only when it needs that row. */
-export const ROW_KINDS = ['eager', 'member', 'key'] as const;
+export const ROW_KINDS = ['eager', 'member', 'key', 'history'] as const;
 export type RowKind = (typeof ROW_KINDS)[number];
 export type LazyKind = Exclude<RowKind, 'eager'>;
 
@@ -45,7 +54,10 @@ export interface Summary {
   readonly wakeMs: number;
   /** Tells the member from a removed one with the same key. */
   readonly birth: number;
-  /** Stands for the member's state; see `families/summaries.ts`. It is never empty. */
+  /** Its Unix times of creation and of the last update. 0 means unknown. */
+  readonly createdMs: number;
+  readonly updatedMs: number;
+  /** Stands for the member's state; see `families/summaries.ts`. Empty if that is unknown. */
   readonly label: string;
 }
 
@@ -62,14 +74,19 @@ const doubleView = new DataView(doubleBytes.buffer);
 export const NO_VALUE = new Uint8Array();
 
 export function kindOfKey(owner: string, key: RowKey): RowKind {
-  if (isLinkKey(key)) return key[1] === IDEMPOTENCY_KEY ? 'key' : 'eager';
+  if (isLinkKey(key)) return kindOfLink(key.charCodeAt(1));
   return key === owner ? 'eager' : 'member';
 }
 
 export function kindOfRecord(record: Uint8Array): RowKind {
   const type = (record[0] as number) & TYPE_MASK;
   if (type === MEMBER_ROW || type === SUMMARIZED_ROW) return 'member';
-  return type === LINK_ROW && record[KEY_AT] === IDEMPOTENCY_KEY.charCodeAt(0) ? 'key' : 'eager';
+  return type === LINK_ROW ? kindOfLink(record[KEY_AT]) : 'eager';
+}
+
+function kindOfLink(firstCode: number | undefined): RowKind {
+  if (firstCode === HISTORY.charCodeAt(0)) return 'history';
+  return firstCode === IDEMPOTENCY_KEY.charCodeAt(0) ? 'key' : 'eager';
 }
 
 /** The wake time of a member, or the time of a key's first call. It is 0 for any other row. */
@@ -126,6 +143,8 @@ export function encodeRow(owner: string, [key, value, summary]: Row, place = 0):
   const label = encoder.encodeInto(summary.label, header.subarray(keyEnd + SUMMARY.label));
   headerView.setFloat64(keyEnd + SUMMARY.wakeMs, summary.wakeMs, true);
   headerView.setFloat64(keyEnd + SUMMARY.birth, summary.birth, true);
+  headerView.setFloat64(keyEnd + SUMMARY.createdMs, summary.createdMs, true);
+  headerView.setFloat64(keyEnd + SUMMARY.updatedMs, summary.updatedMs, true);
   headerView.setUint16(keyEnd + SUMMARY.labelLength, label.written);
   return [header.subarray(0, keyEnd + SUMMARY.label + label.written), value];
 }
@@ -147,6 +166,8 @@ export function rowIn(owner: string, record: Uint8Array): Row {
   const summary = {
     wakeMs: doubleAt(record, keyEnd + SUMMARY.wakeMs),
     birth: doubleAt(record, keyEnd + SUMMARY.birth),
+    createdMs: doubleAt(record, keyEnd + SUMMARY.createdMs),
+    updatedMs: doubleAt(record, keyEnd + SUMMARY.updatedMs),
     label: decoder.decode(label),
   };
   return [key, record.subarray(keyEnd + SUMMARY.label + label.length), summary];

@@ -102,7 +102,7 @@ export function repairAdvice(record: Uint8Array | undefined, { isUnhandled = fal
 }
 
 /** An object that stands for an error may hold a request too, so it keeps as little as an error. */
-function copyOfRejection(error: unknown): unknown {
+export function copyOfRejection(error: unknown): unknown {
   if (Array.isArray(error)) return error.map(copyOfRejection);
   if (typeof error !== 'object' || error === null || error instanceof Error) return error;
   return Object.fromEntries(primitiveFieldsOf(error));

@@ -6,7 +6,8 @@
 import type { Address } from '../../../../actors/ports.js';
 import type { Failure } from '../../../runtime/host/failure.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
-import type { MemberFilter, MemberStatus, RunState } from '../host.js';
+import type { StepReport } from '../history/steps.js';
+import type { HistoryReport, MemberFilter, MemberStatus, RunState } from '../host.js';
 import type { StoredLetter } from '../links/dead-letters.js';
 import type { LetterQuery } from '../links/letter-index.js';
 import type { BackupStep, RecordBatch } from '../storage/backup-capture.js';
@@ -26,6 +27,8 @@ export type Question =
   | { readonly type: 'inspect'; readonly name: Address }
   | { readonly type: 'list'; readonly filter: MemberFilter | undefined }
   | { readonly type: 'count' }
+  /** From cluster version 8. With the limit 0, it asks for the times. */
+  | { readonly type: 'history'; readonly name: Address; readonly limit: number }
   /** A server of release 0.10.0 sends no `query`, and gets all letters. */
   | { readonly type: 'letters'; readonly query?: LetterQuery }
   | { readonly type: 'repair'; readonly action: 'retry' | 'discard'; readonly number: number }
@@ -69,6 +72,7 @@ export type Report =
     }
   | { readonly type: 'release'; readonly ticket: number }
   | { readonly type: 'emitted'; readonly name: Address; readonly payload: Uint8Array }
+  | { readonly type: 'stepped'; readonly step: StepReport }
   /** `number` is the value of `FeedCounters.published`. */
   | {
       readonly type: 'changed';
@@ -82,6 +86,7 @@ export type Answer =
   | { readonly type: 'read'; readonly state: ReportedState }
   /** `run` is undefined for a key without a member. */
   | { readonly type: 'inspect'; readonly state: ReportedState; readonly run: RunState | undefined }
+  | ({ readonly type: 'history' } & HistoryReport)
   | { readonly type: 'backup'; readonly batch: RecordBatch | undefined }
   | { readonly type: 'letters'; readonly letters: readonly StoredLetter[] }
   | { readonly type: 'repair'; readonly error: Failure | undefined }

@@ -165,6 +165,9 @@ export class Reporter {
       this.post({ type: 'backup', id: request.id, batch });
     } else if (request.type === 'inspect') {
       this.actor?.inspect(request.name, (report) => this.#postInspection(request.id, report));
+    } else if (request.type === 'history') {
+      const { id, name, limit } = request;
+      this.actor?.readHistory(name, limit, (it) => this.post({ type: 'history', id, ...it }));
     } else if (request.type === 'retry') {
       this.queries.retry?.(request.name, (report) => this.#postInspection(request.id, report));
     } else if (request.type === 'letters') {

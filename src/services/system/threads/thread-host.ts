@@ -58,6 +58,8 @@ export interface ThreadInput {
   /** The name of the actor or the family. */
   readonly name: string;
   readonly feed: FeedCounters;
+  /** The application has `onStep`. */
+  readonly reportsSteps: boolean;
   /** See `ACTOR_COUNTERS`. */
   readonly counts: Float64Array;
   readonly links: LinkMemory;
@@ -167,9 +169,7 @@ export function threadHost(
   thread.describeSteps(detailsOf);
   return {
     ...memberCounter(input, reporter),
-    serve: (queries) => {
-      reporter.actor = queries;
-    },
+    ...applicationPorts(input, reporter),
     addCount,
     setCount,
     observe: (name, before, event, after, effects) => {
@@ -212,7 +212,6 @@ export function threadHost(
       thread.shownChanged();
       reporter.publish(name, error);
     },
-    emit: (name: Address, payload) => reporter.post({ type: 'emitted', name, payload }),
     reportException,
     reportRejection: (name, action, error) => {
       reportException(name, `the promise of the action '${action}' was rejected`, error);
@@ -222,6 +221,19 @@ export function threadHost(
     reportIgnored: ignoredReporter(context, addCount),
     reportRetry: retryReporter(context),
     keepsErrors: true,
+  };
+}
+
+function applicationPorts(
+  { reportsSteps }: HostInput,
+  reporter: Reporter,
+): Pick<MachineHost, 'serve' | 'emit' | 'reportStep'> {
+  return {
+    serve: (queries) => {
+      reporter.actor = queries;
+    },
+    emit: (name, payload) => reporter.post({ type: 'emitted', name, payload }),
+    reportStep: reportsSteps ? (step) => reporter.post({ type: 'stepped', step }) : undefined,
   };
 }
 

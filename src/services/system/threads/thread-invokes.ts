@@ -7,6 +7,7 @@ import {
 } from 'xstate';
 import { type Actor, newActor } from '../../../runtime/xstate/internals.js';
 import type { KeyedActor } from '../../../runtime/xstate/invoke-key.js';
+import type { TracedActor } from '../history/trace-context.js';
 import type { InvokeListener, RunningInvoke } from '../host.js';
 import { logicOf } from '../logics.js';
 import type { Invoke } from '../storage/records.js';
@@ -72,6 +73,7 @@ export function startInvoke(
   const syncSnapshot = hasOnSnapshot(machine, invoke);
   const child = newActor(logic, { id, input, parent, syncSnapshot });
   (child as KeyedActor).idempotencyKey = invoke.key;
+  (child as TracedActor).traceparent = invoke.traceparent;
   run(() => child.start());
   return {
     isPromise: isPromise(logic),

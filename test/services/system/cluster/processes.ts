@@ -12,11 +12,15 @@ import { assign, createMachine, emit, fromCallback, fromPromise, sendTo } from '
 `;
 
 /** `notes` has the emitted events, and whatever a test's code wants to keep. */
-const PROGRAM = `import { startSystem } from 'conclave/system';
+const PROGRAM = `import { startTelemetry } from 'conclave';
+import { startSystem } from 'conclave/system';
+const options = JSON.parse(process.argv[2]);
+const telemetry = options.telemetry && (await startTelemetry(options.telemetry));
 const notes = { emitted: [], warnings: [] };
 const failure = ({ code, reason, message }) => ({ code, reason, message });
 const starting = startSystem({
-  ...JSON.parse(process.argv[2]),
+  ...options,
+  telemetry,
   onEmit: (name, event) => notes.emitted.push(event),
   onEvent: (it) => it.type === 'log' && notes.warnings.push(it.message),
 });
@@ -24,7 +28,7 @@ starting.catch(() => {});
 process.on('message', ({ id, code, argument }) => {
   if (id === undefined) return process.channel.unref();
   starting
-    .then((system) => eval(code)({ system, notes, FOREVER: { timeoutMs: Infinity } }, argument))
+    .then((system) => eval(code)({ system, notes, telemetry, FOREVER: { timeoutMs: Infinity } }, argument))
     .then((result) => process.send({ id, result }), (error) => process.send({ id, error: failure(error) }));
 });
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));`;

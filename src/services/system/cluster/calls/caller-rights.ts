@@ -18,6 +18,7 @@ const ALLOWED_QUESTIONS: Readonly<Record<Question['type'], boolean>> = {
   inspect: true,
   list: true,
   count: true,
+  history: true,
   letters: true,
   repair: true,
   backup: false,
