@@ -222,6 +222,21 @@ test('deploys: a new field that holds a spawned child gets that child', async (t
   );
 });
 
+test('deploys: a finished actor starts no child for a new field', async (t) => {
+  const finished = { initial: 'end', states: { end: { type: 'final' } } };
+  const context = ({ spawn }: any) => {
+    return { names: [], more: [spawn('greeter', { input: 'B' }), spawn('job', { input: 'J' })] };
+  };
+  const machine = machineOf({ greeter, job }, { ...finished, context });
+  const first = start(machineOf({}, finished));
+  const { state } = load(first, machine);
+  t.same([state.timers, state.invokes], [[], []]);
+  const host = deploy(first, machine);
+  const statuses = host.snapshot.context.more.map((it: any) => it.getSnapshot().status);
+  t.same([statuses, host.promises.size], [['stopped', 'stopped'], 0]);
+  t.same(Object.keys(load(host, machine)), ['state'], 'the next start changes nothing');
+});
+
 test('deploys: a promise that gains a systemId keeps its key and its delayed events', async (t) => {
   const entry = x.sendTo('pay', { type: 'late' }, { delay: 50 });
   const machineWith = (more: object) =>

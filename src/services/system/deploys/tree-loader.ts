@@ -280,6 +280,11 @@ export class TreeLoader {
       const src = nameOfLogic(options, parent.machine, owner) as string;
       const { input, systemId, syncSnapshot: isSynced = false } = options;
       const { ref } = this.#add(parent, { id: options.id, src }, object);
+      // A machine that finishes stops all its children, so a finished one must start none.
+      if (snapshot.status !== 'active') {
+        this.#stop(ref.$child);
+        return;
+      }
       const pending = { id: ref.id, src, input, child: ref.$child, isSpawned: true };
       this.#place(parent, pending, { systemId, isSynced });
       added.push([ref.id, ref]);
