@@ -220,6 +220,20 @@ test('idle: a change of an option or a delay reaches the members that are not us
   t.same([countOf(host).total, log], [1, []]);
 });
 
+test('idle: a start finds a renamed field, even if the version misses the edit', async (t) => {
+  const edits = [
+    [{ count: 0 }, { total: 0 }],
+    [() => ({ count: 0 }), () => ({ total: 0 })],
+  ];
+  for (const [before, after] of edits) {
+    const { records } = send(start(accounts({ context: before }).spec), 'add', 'a');
+    const migrate = ({ value, context }: any) => ({ value, context: { total: context.count } });
+    const first = start(accounts({ context: before }, { migrate }).spec, records).settle();
+    const host = start(accounts({ context: after }, { migrate }).spec, first.records).settle();
+    t.same(contextOf(host, 'a'), { total: 1 });
+  }
+});
+
 test('idle: a clock that was set back does not make a timer longer than its delay', async (t) => {
   const { spec, log } = accounts();
   const first = send(start(spec, [], { atMs: 400 * DAY_MS }), 'wait', 'a');
@@ -280,6 +294,20 @@ test('idle: the conversion pass survives a restart, and no member misses a migra
   advanceTo(host, DAY_MS - 5000 + 1);
   t.equal(log.filter((it) => it.endsWith('timer')).length, 5, 'new timers count from the deploy');
   t.doesNotThrow(() => start(next, host.records, { version: 'v3' }));
+});
+
+test('idle: a server that learns of cluster version 8 late continues the pass', async (t) => {
+  const old = send(start(accounts({ version: '1' }).spec), 'add', 'a', 'b');
+  const migrate = ({ value }: any) => ({ value, context: { count: 100 } });
+  const { spec } = accounts({ version: '2' }, { migrate });
+  const deploy = { version: 'v2', isChecked: true };
+  const first = withLimits(
+    ({ small }) => small[0],
+    () => start(spec, old.records, deploy).turn(),
+  );
+  t.same(contextOf(first, 'b'), { count: 1 });
+  const host = start(spec, first.records, { ...deploy, clusterVersion: () => 7 }).settle();
+  t.same(contextOf(host, 'b'), { count: 100 });
 });
 
 test('idle: testSystem evicts members, and subscriptions and waitFor continue', async (t) => {

@@ -6,6 +6,7 @@ import { isMachine, kindOf, nodesOf } from '../../../runtime/xstate/internals.js
 import type { SystemActor, SystemDefinition, SystemFamily } from '../define.js';
 import { logicsOf, machinesOf } from '../logics.js';
 import { RESTORED } from '../messaging/messages.js';
+import { listOfFields } from '../storage/initial-fields.js';
 
 const VERSION_DIGITS = 12;
 
@@ -30,6 +31,7 @@ export function versionOf({ actors, families = {} }: SystemDefinition, code: Mod
 /**
  * The fingerprint adds the values on which the summaries of members depend, even those from the
  * environment. It also has the structure, because a thread's restart may load an edited module.
+ * It has the initial contexts, because the version misses an edit in a rebuilt or indirect package.
  */
 export function familyCodeOf(version: string, spec: SystemFamily): FamilyCode {
   const { machine, keepDeadlines, expireAfterMs, migrate } = spec;
@@ -38,8 +40,17 @@ export function familyCodeOf(version: string, spec: SystemFamily): FamilyCode {
     return [id, after.map(({ delay }) => delay), transitions.has(RESTORED)];
   });
   const options = [keepDeadlines, String(expireAfterMs), migrate !== undefined];
-  const parts = [version, structureOf({ spec }), states, options];
+  const parts = [version, structureOf({ spec }), states, options, contextsOf(machine)];
   return { version, fingerprint: hash('sha256', JSON.stringify(parts)).slice(0, VERSION_DIGITS) };
+}
+
+/** For each machine of the tree: the names of its initial fields, or its `context` function. */
+function contextsOf(root: AnyStateMachine): (string | undefined)[] {
+  return machinesOf(root).map((machine) => {
+    // The given machine may be a wrapper.
+    const { context } = machine.root.machine.config;
+    return typeof context === 'function' ? String(context) : listOfFields(context);
+  });
 }
 
 function structureOf(specs: Readonly<Record<string, SystemActor>>): string[] {

@@ -128,7 +128,8 @@ export class StoredMembers {
     const stored = this.#storedCode;
     const version = this.#source.code?.version;
     assertConverted(this.#family, stored, version);
-    if (!this.#isOutdated || !this.#hasSummaries) return this;
+    // Stored code proves cluster version 8, even if this server has yet to learn of that version.
+    if (!this.#isOutdated || (stored === undefined && !this.#hasSummaries)) return this;
     if (changes === 'nothing' || this.labels.size === 0) this.endPass();
     else if (stored?.pass && stored.version === version) this.#beginPass(stored.pass);
     else {
