@@ -6,7 +6,7 @@ import {
   abortableCall,
   onAbort,
 } from '../../../runtime/support/aborted.js';
-import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import { ConclaveError, hasCode, messageOf, usage } from '../../../runtime/support/errors.js';
 import { sleep } from '../../../runtime/support/timers.js';
 import type { Store } from '../../../store/store.js';
 import { describeForLog } from '../../../store/telemetry/events.js';
@@ -29,7 +29,7 @@ import { eagerRowsIn } from './epoch-rows.js';
 import { ClusterServer } from './server.js';
 import { StartRule } from './start-rule.js';
 import { StorePorts } from './store-ports.js';
-import { checkRows, writeBackup } from './stored-rows.js';
+import { checkRows, convertingFamiliesIn, writeBackup } from './stored-rows.js';
 import type { TableProgress, TableRows, TableState } from './table/protocol.js';
 import { type ModuleParts, ThreadDrivers } from './thread-drivers.js';
 
@@ -91,7 +91,8 @@ export class ClusterSystem {
     store.replicas.system.servers.acceptClient = (it) => this.#callerPort.accept(it);
     this.#backups = new Backups(dataDir, (path, limits) => {
       const read = async () => {
-        const rows = await this.#readRows(limits);
+        let rows = await this.#readRows(limits);
+        if (await this.#awaitConversion(rows, limits)) rows = await this.#readRows(limits);
         // The version may rise during the read, so the one from before could be too low.
         return { rows, clusterVersion: store.replicas.system.storedVersion };
       };
@@ -322,6 +323,26 @@ export class ClusterSystem {
         active: report && { server, version: activeVersion },
       },
     };
+  }
+
+  /**
+   * Rows from the middle of a conversion pass open only with the very version that was active, so a
+   * backup waits for the end of the pass. Resolves with true if the caller should read again. While
+   * the pass cannot continue, as without an active server, these rows are the best backup there is.
+   */
+  async #awaitConversion(rows: TableRows, limits: BackupLimits): Promise<boolean> {
+    const converting = [...convertingFamiliesIn(rows)];
+    if (converting.length === 0 || this.#server?.activeVersion === undefined) return false;
+    const { families } = this.#references.all();
+    try {
+      await Promise.all(converting.map((name) => families[name]?.count(limits)));
+      return true;
+    } catch (cause) {
+      limits.signal.throwIfAborted();
+      if (!hasCode(cause, 'TIMEOUT')) return false;
+      const problem = 'no backup was written, because a deploy is still converting the members';
+      throw new ConclaveError('TIMEOUT', `${problem}; try again later`, { cause });
+    }
   }
 
   /** `timeoutMs` limits the wait for each page. */

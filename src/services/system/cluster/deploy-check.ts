@@ -74,6 +74,8 @@ class PartitionCheck {
 export class DeployCheck {
   readonly #module: CheckedModule;
   #partitions: PartitionCheck[] = [];
+  /** By the name of the family. */
+  readonly #loaders = new Map<string, StateLoader>();
   /** All rows of this memory were checked, apart from those with a greater stamp. */
   #checked: { readonly memory: TableMemory; readonly stamp: number } | undefined;
   /** The last round. Each round waits for the one before it. */
@@ -96,14 +98,15 @@ export class DeployCheck {
   ): Promise<TableMemory | undefined> {
     const isBehind = (): boolean => localMemory()?.hasReached(position) === false;
     await this.#waitWhile(isBehind, () => localMemory()?.stamp);
+    if (isBehind()) return undefined;
+    // The writes of a pass may leave the replica so far behind that a snapshot replaces its memory.
+    const mustWait = (): boolean => isBehind() || this.#mustWait(localMemory());
+    if (mustWait()) onWait();
+    // An active server commits even while it is idle. Without one, the pass cannot end.
+    const progress = () => (isBehind() ? localMemory()?.stamp : localMemory()?.position.sequence);
+    await this.#waitWhile(mustWait, progress);
     const memory = isBehind() ? undefined : localMemory();
     if (memory === undefined) return undefined;
-    if (this.#mustWait(memory)) onWait();
-    // An active server commits even while it is idle. Without one, the pass cannot end.
-    await this.#waitWhile(
-      () => this.#mustWait(memory),
-      () => memory.position.sequence,
-    );
     await this.catchUp(memory);
     // The first round may have taken long, and the takeover may follow at once.
     await this.catchUp(memory);
@@ -149,10 +152,10 @@ export class DeployCheck {
   }
 
   /** Whether members still wait for the `migrate` of another version. */
-  #mustWait(memory: TableMemory): boolean {
+  #mustWait(memory: TableMemory | undefined): boolean {
     return this.#families().some(([family]) => {
       return partitionsOf(family).some((partition) => {
-        const [, value] = rowAt(memory.rowsOf(partition)?.tables.eager, family, CODE_KEY) ?? [];
+        const [, value] = rowAt(memory?.rowsOf(partition)?.tables.eager, family, CODE_KEY) ?? [];
         return isConverting(storedCodeIn(value), this.#module.version);
       });
     });
@@ -172,6 +175,12 @@ export class DeployCheck {
         return skippedWarning(family, misfits, misfits.count);
       throw refusal(`cannot start '${family}'`, unloadableError(family, misfits, misfits.count));
     });
+  }
+
+  /** The families that need the warning `missing_fields`; see `StateLoader.filledFields`. */
+  filledFields(): [family: string, fields: string[]][] {
+    const filled = [...this.#loaders].filter(([, { filledFields }]) => filledFields.size > 0);
+    return filled.map(([family, { filledFields }]) => [family, [...filledFields.keys()]]);
   }
 
   /** The most that the conversion of a checked row changes. */
@@ -211,6 +220,7 @@ export class DeployCheck {
     this.#checked = { memory, stamp: 0 };
     this.#partitions = this.#families().flatMap(([family, spec]) => {
       const loader = new StateLoader(spec, { isDeploy: true, unixMs, cluster });
+      this.#loaders.set(family, loader);
       return partitionsOf(family).map((name) => new PartitionCheck(name, family, loader));
     });
   }

@@ -30,12 +30,18 @@ import type { SystemActor, SystemDefinition } from '../define.js';
 import { UNCLAIMED } from '../deploys/migration.js';
 import { StateLoader } from '../deploys/state-loader.js';
 import { familyCodeOf } from '../deploys/version.js';
-import { StoredMembers, unloadableError } from '../families/stored-members.js';
+import {
+  CODE_KEY,
+  isConverting,
+  StoredMembers,
+  storedCodeIn,
+  unloadableError,
+} from '../families/stored-members.js';
 import { ownerOf } from '../messaging/addresses.js';
 import type { SystemBackup, SystemOptions } from '../options.js';
 import { nextBatch } from '../storage/backup-capture.js';
 import { adoptBackup, assertUnused, BackupWriter } from '../storage/backup-files.js';
-import { liveRows, recordsIn } from '../storage/rows.js';
+import { kindOfRecord, liveRows, recordsIn } from '../storage/rows.js';
 import { liveRecordsIn } from '../storage/stored-records.js';
 import { expectedUnusedLogs, hasState, nameOf } from '../storage/unused-state.js';
 import { driverSpecsOf } from './driver-specs.js';
@@ -191,6 +197,18 @@ async function* backupOf(rows: TableRows): AsyncGenerator<Uint8Array> {
     for (const section of sections) yield* encoder.data(encodeSection(driver, section));
   }
   yield* encoder.end();
+}
+
+/** The families in which some members still wait for the `migrate` of the recorded version. */
+export function convertingFamiliesIn(rows: TableRows): Set<string> {
+  const families = new Set<string>();
+  for (const [driver, sections] of rows) {
+    const owner = ownerOf(driver);
+    const eager = recordsIn(sections).filter((it) => kindOfRecord(it) === 'eager');
+    const code = storedCodeIn(liveRows(owner, eager).get(CODE_KEY));
+    if (isConverting(code, undefined)) families.add(owner);
+  }
+  return families;
 }
 
 /** Writes the rows as the backup of a single server. The backup has the version of the rows. */

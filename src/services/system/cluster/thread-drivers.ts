@@ -3,7 +3,10 @@ import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { hasClusterVersion8 } from '../../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import { assert } from '../../../../machines/assert.js';
-import { SKIPPED_MEMBERS_EVENT } from '../../../runtime/host/control-protocol.js';
+import {
+  MISSING_FIELDS_EVENT,
+  SKIPPED_MEMBERS_EVENT,
+} from '../../../runtime/host/control-protocol.js';
 import { describeFailure } from '../../../runtime/host/failure.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { hasChanged, type ModuleHash } from '../../../runtime/loader/module-hash.js';
@@ -14,6 +17,7 @@ import { DEFAULT_DRAIN } from '../application/application.js';
 import { place } from '../application/placement.js';
 import { REAL_CLOCK } from '../application/snapshot-reader.js';
 import type { SystemDefinition } from '../define.js';
+import { filledFieldsWarning } from '../deploys/added-fields.js';
 import type { Changes } from '../families/summaries.js';
 import { ownerOf } from '../messaging/addresses.js';
 import { type OpenSystem, openThreads, spawnAll, warnOfSkippedState } from '../open-threads.js';
@@ -183,6 +187,9 @@ export class ThreadDrivers implements Drivers {
     if (checked !== undefined) {
       await this.#check.catchUp(checked);
       for (const it of this.#check.verify(checked)) system.warn(SKIPPED_MEMBERS_EVENT, it, {});
+      for (const [family, fields] of this.#check.filledFields()) {
+        system.warn(MISSING_FIELDS_EVENT, filledFieldsWarning(family, fields), { fields });
+      }
     }
     if (this.#epoch === undefined) throw new ConclaveError('CLOSED', 'the drivers have stopped');
     for (const name of placements.keys()) {

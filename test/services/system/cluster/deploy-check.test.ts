@@ -5,7 +5,13 @@ import { concatenate } from '../../../../actors/codec/bytes.js';
 import { DeployCheck } from '../../../../src/services/system/cluster/deploy-check.js';
 import { TableMemory } from '../../../../src/services/system/cluster/table/table-memory.js';
 import { CODE_KEY } from '../../../../src/services/system/families/stored-members.js';
-import { encodeRow, NO_VALUE, wholeWrites } from '../../../../src/services/system/storage/rows.js';
+import { decodeRecord, encodeRecord } from '../../../../src/services/system/storage/records.js';
+import {
+  encodeRow,
+  liveRows,
+  NO_VALUE,
+  wholeWrites,
+} from '../../../../src/services/system/storage/rows.js';
 import { call, remove, x } from '../test-family.js';
 import { TestHost } from '../test-host.js';
 
@@ -77,4 +83,26 @@ test("deploy check: a start waits for another version's conversion pass", async 
   const onWait = () => setImmediate(() => order.push('converted') && setCode(NO_VALUE));
   await checkOf(specOf(['open'])).atStart(() => memory, memory.position, onWait);
   t.same([...order, 'checked'], ['converted', 'checked']);
+});
+
+test('deploy check: a waiting start follows a replica that installs a snapshot', async (t) => {
+  let { memory } = oldVersion();
+  const code = Buffer.from(JSON.stringify({ version: 'old', pass: { changesRecords: true } }));
+  memory.write(PARTITION, [concatenate(encodeRow('me', [CODE_KEY, code]))]);
+  const onWait = () => setImmediate(() => ({ memory } = oldVersion()));
+  const checked = await checkOf(specOf(['open'])).atStart(() => memory, memory.position, onWait);
+  t.ok(checked === memory);
+});
+
+test('deploy check: it notes the fields that records without a list of fields get', async (t) => {
+  const machineOf = (context: object) => x.createMachine({ context });
+  const old = new TestHost({ machine: machineOf({ a: 0 }), persist: true }, [], { isFamily: true });
+  const rows = liveRows('me', old.receive(call('k', { type: 'x' })).settle().records);
+  const state = decodeRecord(rows.get('me#k') as Uint8Array, machineOf({ a: 0 }));
+  const record = encodeRecord({ ...state, fields: undefined }, 0, undefined);
+  const memory = TableMemory.create();
+  memory.write(PARTITION, [concatenate(encodeRow('me', ['me#k', record]))]);
+  const check = checkOf({ machine: machineOf({ a: 0, b: 1 }), persist: true });
+  await check.catchUp(memory);
+  t.same(check.filledFields(), [['me', ['b']]]);
 });
