@@ -326,3 +326,23 @@ test('idle: testSystem evicts members, and subscriptions and waitFor continue', 
   await system.restart('account');
   t.same([(await account.getSnapshot()).context.count, snapshots.length], [10, 11]);
 });
+
+test("idle: a subscription continues from the stored snapshot after the partition's restart", async (t) => {
+  const states = { open: { on: { 'conclave.restored': {} } }, waiting: {}, running: {}, ended: {} };
+  const cases = {
+    'an idle member': accounts(),
+    'a member that restarts': accounts({ states }),
+  };
+  for (const [name, { spec }] of Object.entries(cases)) {
+    await using system = await testSystem(defineSystem({ families: { account: spec } }) as any);
+    const account = (system.families as any).account.get('a');
+    await account.send({ type: 'add' });
+    const counts: number[] = [];
+    account.subscribe(({ context }: any) => counts.push(context.count));
+    await system.restart('account');
+    await account.getSnapshot();
+    t.same(counts, [1], name);
+    await account.send({ type: 'add' });
+    t.same(counts, [1, 2], name);
+  }
+});

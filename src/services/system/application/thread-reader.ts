@@ -39,6 +39,10 @@ interface Watcher {
   /** The number of states that were published before the watch began. Their reports are stale. */
   readonly after: number;
   readonly asker: Asker;
+  /** False for a read, which a new incarnation gets again as a `Query`. */
+  readonly isSubscription: boolean;
+  /** The id of the read with which it catches up after a restart, until it gets any state. */
+  catchUpId?: number | undefined;
 }
 
 /** A question that waits for a report. A new incarnation gets it again. */
@@ -76,6 +80,8 @@ export class ThreadReader extends SnapshotReader {
   readonly #listeners: Listeners;
   readonly #watchers = new Map<Address, Set<Watcher>>();
   readonly #queries = new Map<number, Query>();
+  /** The watchers by their `catchUpId`. */
+  readonly #catchUps = new Map<number, Watcher>();
   #port: MessagePort | undefined;
   #queryCount = 0;
   /** Undefined while the actor is starting or running. */
@@ -93,6 +99,7 @@ export class ThreadReader extends SnapshotReader {
 
   /** Switches to the channel of a new incarnation. */
   open(port: MessagePort): void {
+    const isRestart = this.#port !== undefined;
     this.#port = port;
     this.#exit = undefined;
     this.endReason = undefined;
@@ -107,11 +114,12 @@ export class ThreadReader extends SnapshotReader {
       if (Atomics.sub(backlog, 0, 1) === BACKLOG_MAX) Atomics.notify(backlog, 0);
       if (report.type === 'acquire') slots.acquire(report.ticket, report.name, report.sinceMs);
       else if (report.type === 'release') slots.release(report.ticket);
-      else this.#receive(report);
+      else this.#receive(report, port);
     });
     const isSampled = this.#listeners.onSummary !== undefined;
     const watched = this.#listeners.onSnapshot && !isSampled ? 'all' : [...this.#watchers.keys()];
     this.#request({ type: 'open', watched, isSampled });
+    if (isRestart) this.#catchUp();
     for (const { request } of this.#queries.values()) this.#request(request);
   }
 
@@ -127,8 +135,10 @@ export class ThreadReader extends SnapshotReader {
   }
 
   ask(question: Question, asker: Asker): () => void {
-    if (question.type === 'watch') return this.#watch(question.name, asker);
-    const unwatch = question.type === 'read' ? this.#watch(question.name, asker) : undefined;
+    const { type } = question;
+    if (type === 'watch') return this.#watch(question.name, { asker, isSubscription: true });
+    const unwatch =
+      type === 'read' ? this.#watch(question.name, { asker, isSubscription: false }) : undefined;
     const id = ++this.#queryCount;
     const query = { request: { ...question, id }, asker };
     this.#queries.set(id, query);
@@ -201,15 +211,38 @@ export class ThreadReader extends SnapshotReader {
   }
 
   /** Returns a function that ends the watch. */
-  #watch(name: Address, asker: Asker): () => void {
-    const watcher = { after: Atomics.load(this.counters.published, 0), asker };
+  #watch(name: Address, given: Pick<Watcher, 'asker' | 'isSubscription'>): () => void {
+    const watcher: Watcher = { after: Atomics.load(this.counters.published, 0), ...given };
     const watchers = getOrAdd(this.#watchers, name, () => new Set());
     if (watchers.add(watcher).size === 1) this.#request({ type: 'watch', name });
     return () => {
+      this.#endCatchUp(watcher);
       if (!watchers.delete(watcher) || watchers.size > 0) return;
       this.#watchers.delete(name);
       this.#request({ type: 'unwatch', name });
     };
+  }
+
+  /**
+   * The last incarnation may have stored a step without publishing it, and a start publishes no
+   * idle member. Each subscription of a member therefore reads the member's current state.
+   */
+  #catchUp(): void {
+    for (const [name, watchers] of this.#watchers) {
+      for (const watcher of watchers) {
+        if (!watcher.isSubscription || memberOf(name) === undefined) continue;
+        const id = ++this.#queryCount;
+        this.#endCatchUp(watcher);
+        watcher.catchUpId = id;
+        this.#catchUps.set(id, watcher);
+        this.#request({ type: 'read', id, name });
+      }
+    }
+  }
+
+  #endCatchUp(watcher: Watcher): void {
+    if (watcher.catchUpId !== undefined) this.#catchUps.delete(watcher.catchUpId);
+    watcher.catchUpId = undefined;
   }
 
   #request(request: FeedRequest): void {
@@ -217,7 +250,7 @@ export class ThreadReader extends SnapshotReader {
     Atomics.add(this.counters.requested, 0, 1);
   }
 
-  #receive(report: Exclude<Report, { ticket: number }>): void {
+  #receive(report: Exclude<Report, { ticket: number }>, port: MessagePort): void {
     const { onEmit, onSnapshot } = this.#listeners;
     if (report.type === 'opened') return;
     if (report.type === 'summary') this.#listeners.onSummary?.(report);
@@ -227,12 +260,18 @@ export class ThreadReader extends SnapshotReader {
     } else if (report.type === 'changed') {
       const { name, number, state } = report;
       const answer = { type: 'read', state } as const;
-      for (const { after, asker } of [...(this.#watchers.get(name) ?? [])]) {
-        if (((number - after) | 0) > 0) asker.answer(answer);
+      for (const watcher of [...(this.#watchers.get(name) ?? [])]) {
+        if (((number - watcher.after) | 0) <= 0) continue;
+        if (port === this.#port) this.#endCatchUp(watcher);
+        watcher.asker.answer(answer);
       }
       const snapshot = onSnapshot && this.snapshotIn(name, answer);
       if (snapshot instanceof Error) warnIfUnreadable(snapshot);
       else if (snapshot !== undefined) onSnapshot?.(name, snapshot);
-    } else this.#queries.get(report.id)?.asker.answer(report);
+    } else {
+      const watcher = this.#catchUps.get(report.id);
+      if (watcher !== undefined) this.#endCatchUp(watcher);
+      (watcher ?? this.#queries.get(report.id))?.asker.answer(report);
+    }
   }
 }
