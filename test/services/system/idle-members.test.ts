@@ -8,6 +8,7 @@ import { StoredMembers } from '../../../src/services/system/families/stored-memb
 import { defineSystem, keyOf } from '../../../src/services/system/index.js';
 import { readRecord } from '../../../src/services/system/storage/records.js';
 import { liveRows, withoutPlace } from '../../../src/services/system/storage/rows.js';
+import type { MemoryGuard } from '../../../src/services/system/threads/memory-guard.js';
 import { testSystem } from '../../../src/tools/system-test/index.js';
 import { call, remove, x } from './test-family.js';
 import { TestHost } from './test-host.js';
@@ -52,11 +53,12 @@ interface Start {
   readonly clusterVersion?: () => number;
   /** As on a cluster, the members were checked before. */
   readonly isChecked?: boolean;
+  readonly memory?: MemoryGuard;
 }
 
 /** Starts a partition as a thread does. It evicts each member as soon as it may. */
 function start(spec: any, records: Uint8Array[] = [], options: Start = {}) {
-  const { atMs = 0, version = 'v1', clusterVersion, isChecked } = options;
+  const { atMs = 0, version = 'v1', clusterVersion, isChecked, memory } = options;
   const load = (stored: Iterable<Uint8Array>, loader: StateLoader) => {
     const source = {
       code: familyCodeOf(version, spec),
@@ -68,7 +70,12 @@ function start(spec: any, records: Uint8Array[] = [], options: Start = {}) {
   const host = { isFamily: true, startMs: START_MS + atMs, evictsEarly: () => true, load };
   let started: TestHost | undefined;
   const unixMs = () => host.startMs + (options.clock?.errorMs ?? 0) + (started?.now ?? 0) / 1000;
-  started = new TestHost(spec, records, { ...host, hasClock: true, unixMs });
+  started = new TestHost(spec, records, {
+    ...host,
+    ...(memory && { memory }),
+    hasClock: true,
+    unixMs,
+  });
   return started;
 }
 
@@ -344,5 +351,42 @@ test("idle: a subscription continues from the stored snapshot after the partitio
     t.same(counts, [1], name);
     await account.send({ type: 'add' });
     t.same(counts, [1, 2], name);
+  }
+});
+
+test('idle: timers load no member while members with invokes fill the heap', async (t) => {
+  const { spec } = accounts({
+    states: {
+      open: {},
+      waiting: { after: { [DAY_MS]: 'running' } },
+      running: { invoke: { src: x.fromPromise(async () => {}), onDone: 'open' } },
+      ended: {},
+    },
+  });
+  for (const isRestart of [false, true]) {
+    let host: TestHost | undefined;
+    let endedCount = 0;
+    const runningCount = (): number => (host?.invokes.length ?? 0) - endedCount;
+    const heapError = () => (runningCount() >= 2 ? new Error('full') : undefined);
+    const memory = { setPackedBytes() {}, dataError() {}, heapError } as any;
+    withLimits(
+      ({ small }) => small[0],
+      () => {
+        host = send(send(start(spec, [], { memory }), 'wait', ...'abcdef'), 'run', 'g');
+        if (isRestart) host = start(spec, host.records, { memory, atMs: DAY_MS });
+        host.settle();
+        let nowMs = isRestart ? 0 : DAY_MS;
+        const peaks: number[] = [];
+        for (let round = 0; round < 7; round++) {
+          nowMs += 100;
+          advanceTo(host, nowMs);
+          peaks.push(runningCount());
+          host.invokes[endedCount++]?.settle({ output: undefined });
+          host.settle();
+        }
+        t.ok(Math.max(...peaks) <= 3, `at most three members run at a time: ${peaks}`);
+        t.same(countOf(host).states, { '': 7, open: 7 }, 'each timer has fired');
+      },
+    );
   }
 });

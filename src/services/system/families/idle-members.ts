@@ -13,6 +13,7 @@ import { DELAY_MICROS_MAX } from '../stepping/stepper.js';
 import type { RowLog } from '../storage/row-log.js';
 import type { Row, Summary } from '../storage/rows.js';
 import { MemberTimers } from './member-timers.js';
+import { CONGESTION_POLL_MICROS } from './pacing.js';
 import { addToCount } from './stored-members.js';
 import { isDoneLabel } from './summaries.js';
 
@@ -31,6 +32,8 @@ export interface IdleParts {
   /** The Unix time of the partition's start. */
   readonly startMs: number;
   isLoaded(name: Address): boolean;
+  /** Whether members that cannot be evicted have nearly filled the heap. */
+  isHeapFull(): boolean;
   unixMs(): number;
   now(): Micros;
 }
@@ -46,6 +49,8 @@ export class IdleMembers {
   #laterMs = Infinity;
   #sweep: Iterator<Address, number> | undefined;
   #sweepAt: Micros = Infinity;
+  /** A full heap delays all wake-ups until this time, because each may start a further invoke. */
+  #pausedUntil: Micros = -Infinity;
 
   constructor(parts: IdleParts) {
     this.#parts = parts;
@@ -61,7 +66,8 @@ export class IdleMembers {
   }
 
   get nextWakeUp(): Micros {
-    return Math.min(this.#active.next() ?? Infinity, this.#done.next() ?? Infinity);
+    const dueAt = Math.min(this.#active.next() ?? Infinity, this.#done.next() ?? Infinity);
+    return Math.max(dueAt, this.#pausedUntil);
   }
 
   /** Returns the row of a member that is not loaded, which the caller must then load. */
@@ -110,6 +116,11 @@ export class IdleMembers {
 
   /** Removes the earliest wake-up up to this time, and returns its member. */
   takeDue(upTo: Micros): Address | undefined {
+    if (this.nextWakeUp > upTo) return undefined;
+    if (this.#parts.isHeapFull()) {
+      this.#pausedUntil = this.#parts.now() + CONGESTION_POLL_MICROS;
+      return undefined;
+    }
     const isDoneFirst = (this.#done.next() ?? Infinity) < (this.#active.next() ?? Infinity);
     return (isDoneFirst ? this.#done : this.#active).takeDue(upTo)?.member;
   }

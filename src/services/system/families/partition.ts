@@ -59,6 +59,9 @@ const RESTART = 'restart';
 /** The timer that removes a finished member. */
 export const EXPIRY = 'expiry';
 
+/** Takes the place of the next member to start, while that member must wait for heap space. */
+const HEAP_FULL = Symbol('heap full');
+
 /** A member that is still `stored` may have failed before the partition's restart. */
 const RETRIED_STAGES = ['failed', 'backoff', 'stored'];
 
@@ -96,7 +99,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   readonly #expiries = new MemberTimers<Member>();
   readonly #pacer = new Pacer(this);
   /** The members that must restart, and then those of a conversion pass, until all are loaded. */
-  #starts: Iterator<Address, void> | undefined;
+  #starts: Iterator<Address | typeof HEAP_FULL, void> | undefined;
   /** The lists and counts that wait for those members, because an overdue timer may finish one. */
   readonly #lists: (() => void)[] = [];
   /** Only a member that has thrown has one. */
@@ -128,6 +131,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       labels,
       startMs: this.#startMs,
       isLoaded: (name) => this.#members.has(name),
+      isHeapFull: () => this.#heapError() !== undefined,
       unixMs: () => host.unixMs(),
       now: () => this.stepTime(),
     });
@@ -261,8 +265,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   protected override memoryError(receiver: Address): ConclaveError | undefined {
-    const isCrowded = this.#eviction.isCrowded && !this.#members.has(receiver);
-    return super.memoryError(receiver) ?? (isCrowded ? this.host.memory?.heapError() : undefined);
+    const error = super.memoryError(receiver);
+    return error ?? (this.#members.has(receiver) ? undefined : this.#heapError());
   }
 
   protected deliver(delivery: Delivery): Rejection | undefined {
@@ -356,6 +360,11 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     });
   }
 
+  /** Returns an error if members that cannot be evicted have nearly filled the heap. */
+  #heapError(): ConclaveError | undefined {
+    return this.#eviction.isCrowded ? this.host.memory?.heapError() : undefined;
+  }
+
   /** Returns the member, and loads it if it is idle. A member that must restart is `stored`. */
   #find(name: Address): Member | undefined {
     const known = this.#members.get(name);
@@ -436,26 +445,47 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.#counts.update(member);
   }
 
-  *#membersToStart(restarting: Iterable<Address>): Generator<Address, void> {
+  *#membersToStart(restarting: Iterable<Address>): Generator<Address | typeof HEAP_FULL, void> {
     yield* [...(this.links?.held.members() ?? [])];
-    yield* restarting;
+    for (const name of restarting) {
+      if (this.#heapError() !== undefined) {
+        yield* this.#startsOnFullHeap();
+        break;
+      }
+      yield name;
+    }
     if (this.#rows.pass === undefined) return;
     yield* this.log.keys('member');
     this.outbox.holdBack();
     this.#rows.endPass();
   }
 
+  /**
+   * The members that were loaded before the restart still start, because their invokes must end to
+   * free the heap. A member that only has an overdue timer waits for that.
+   */
+  *#startsOnFullHeap(): Generator<Address | typeof HEAP_FULL, void> {
+    yield* this.log.keys('member', { upTo: 0 });
+    for (const name of this.log.keys('member', { above: 0, upTo: this.#startMs })) {
+      while (this.#heapError() !== undefined) yield HEAP_FULL;
+      yield name;
+    }
+  }
+
   #startStoredSoon(): void {
     this.#answerLists();
     if (this.#starts === undefined || this.host.isClosing()) return;
     this.post('start', '', () => {
+      let isHeapFull = false;
       this.#pacer.run('starts', this.now, () => {
         const { value: name } = this.#starts?.next() ?? {};
         if (name === undefined) this.#starts = undefined;
+        else if (name === HEAP_FULL) isHeapFull = true;
         else this.#wake(name);
-        return this.#starts !== undefined;
+        return this.#starts !== undefined && !isHeapFull;
       });
-      if (this.#pacer.isCongested) this.ports.timers.set(START_TIMER, CONGESTION_POLL_MICROS);
+      const mustWait = isHeapFull || this.#pacer.isCongested;
+      if (mustWait) this.ports.timers.set(START_TIMER, CONGESTION_POLL_MICROS);
       else this.outbox.whenStored(() => this.#startStoredSoon());
     });
   }
