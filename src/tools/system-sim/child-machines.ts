@@ -4,7 +4,7 @@ import { isMachine } from '../../runtime/xstate/internals.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { logicsOf, type TreeLogic } from '../../services/system/logics.js';
 import { specsOf } from './families.js';
-import { hasStub, suggestedName } from './stub-call.js';
+import { hasMachineStub, suggestedName } from './stub-call.js';
 
 /** A machine in the definition of an actor or a family. */
 export interface PlacedMachine {
@@ -28,7 +28,8 @@ export function placedMachines(system: SystemDefinition): PlacedMachine[] {
     for (const parent of placed) {
       for (const { logic: machine, src, ids } of parent.logics) {
         if (!isMachine(machine) || placed.some((it) => it.machine === machine)) continue;
-        const id = (ids.length > 0 ? ids : [src]).find((id) => !hasStub(system, { id, src }));
+        const names = ids.length > 0 ? ids : [src];
+        const id = names.find((id) => !hasMachineStub(system, { id, src }));
         if (id === undefined) continue;
         const place = `${parent.place}/${suggestedName({ id, src })}`;
         const isInvoked = parent.isInvoked && ids.length > 0;

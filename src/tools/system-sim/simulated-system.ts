@@ -38,7 +38,7 @@ import { type FaultHooks, lateAttempts } from './fault-hooks.js';
 import { Linearizability } from './linearizability.js';
 import { ReliableQueues } from './reliable-queues.js';
 import { narrateLosses } from './story.js';
-import { hasStub } from './stub-call.js';
+import { hasMachineStub } from './stub-call.js';
 import { Stubs } from './stubs.js';
 import { rejectionReporter, type SystemRun } from './system-run.js';
 import { transitionsOf } from './vocabulary.js';
@@ -246,7 +246,7 @@ export class SimulatedSystem {
       isClosing: () => false,
       newInvokeKey: (name) => run.newInvokeKey(name),
       newChildKey: () => run.newChildKey(),
-      hasStub: (child) => hasStub(run.system, child),
+      hasStub: (child) => hasMachineStub(run.system, child),
       onDeployed: this.#deploy && (() => this.#deploy?.pending.delete(context.name)),
       log: (name, ...values) => sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),
       onMicrostep: (event, transitions) => run.coverage.noteEvent(event.type, transitions),

@@ -1,12 +1,16 @@
 /** The call of a stub for one invoke. The seeds and the exhaustive search both use it. */
 import type { AnyActorLogic } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
+import { kindOf } from '../../runtime/xstate/internals.js';
 import type { CallbackTools, SystemDefinition, SystemStub } from '../../services/system/define.js';
+import { logicsOf } from '../../services/system/logics.js';
 import type { Invoke, Outcome } from '../../services/system/storage/records.js';
 import { isPromise } from '../../services/system/supported.js';
+import { specsOf } from './families.js';
 
 /** The parts of a run that a stub can use. `memory` is read only if the stub reads it. */
 export interface StubWorld {
@@ -19,15 +23,35 @@ export interface StubWorld {
   readonly awaitsPromise?: boolean;
 }
 
-function stubNameOf(
-  { stubs = {} }: SystemDefinition,
-  { id, src }: Omit<Invoke, 'input'>,
-): string | undefined {
-  return [id, src].find((name) => Object.hasOwn(stubs, name));
+/** `isStub` marks a child machine. */
+type Stubbed = Pick<Invoke, 'id' | 'src' | 'isStub'>;
+
+const jobNames = new WeakMap<SystemDefinition, ReadonlySet<string>>();
+
+/** The names and the ids of all promises, callbacks and observables, at any depth. */
+function jobNamesOf(system: SystemDefinition): ReadonlySet<string> {
+  return getOrAdd(jobNames, system, () => {
+    const logics = [...specsOf(system).values()].flatMap(({ machine }) => logicsOf(machine));
+    const jobs = logics.filter(({ logic }) => kindOf(logic) === 'job');
+    return new Set(jobs.flatMap(({ src, ids }) => [src, ...ids]));
+  });
 }
 
-export function hasStub(system: SystemDefinition, child: Pick<Invoke, 'id' | 'src'>): boolean {
-  return stubNameOf(system, child) !== undefined;
+/** The stub of a job never replaces a machine of the same name, whose code would go untested. */
+function stubNameOf(system: SystemDefinition, { id, src, isStub }: Stubbed): string | undefined {
+  const { stubs = {} } = system;
+  return [id, src].find((name) => {
+    return Object.hasOwn(stubs, name) && !(isStub && jobNamesOf(system).has(name));
+  });
+}
+
+export function hasStub(system: SystemDefinition, invoke: Stubbed): boolean {
+  return stubNameOf(system, invoke) !== undefined;
+}
+
+/** Whether a stub replaces this child machine. */
+export function hasMachineStub(system: SystemDefinition, { id, src }: Stubbed): boolean {
+  return hasStub(system, { id, src, isStub: true });
 }
 
 /** The name that errors suggest for a stub. Inline logic has only a generated name. */

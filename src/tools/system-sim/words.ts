@@ -18,6 +18,7 @@ import { CREATION } from '../../services/system/instance.js';
 import { isReplyAddress } from '../../services/system/messaging/addresses.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messaging/messages.js';
 import { nameOfPeer, senderIfAny } from '../../services/system/messaging/peers.js';
+import { childPathOf } from '../../services/system/step-details.js';
 import { scopeOf } from '../../services/system/stepping/child-registry.js';
 import type { Effect } from '../../services/system/stepping/stepper.js';
 import type { Invoke } from '../../services/system/storage/records.js';
@@ -102,15 +103,19 @@ export function stateText(snapshot: AnyMachineSnapshot): string {
 function childrenText(root: AnyMachineSnapshot): string {
   const children = childrenIn(root).filter(({ kind }) => kind !== 'job');
   const texts = children.slice(0, CHILDREN_SHOWN).map((child) => {
-    return `; ${childName(child)}: ${stateText(asMachine(child.snapshot))}`;
+    return `; ${childName(root, child)}: ${stateText(asMachine(child.snapshot))}`;
   });
   const more = children.length - texts.length;
   return texts.join('') + (more > 0 ? `; more children: ${more}` : '');
 }
 
-/** The address of the actor and the ids that lead to the child, as in `order#A/payment`. */
-function childName({ ref, path }: Child): string {
-  return [ref.$peer, ...path].join('/');
+/** The address of the actor and the path of the child, as in `order#A/payment`. */
+function childName(
+  root: AnyMachineSnapshot,
+  { ref }: Child,
+  children = childTableOf(root)?.byNumber,
+): string {
+  return `${ref.$peer}/${childPathOf(root.machine, children, ref.$child)}`;
 }
 
 /** Describes a reducer as a machine without states. Its context may be any value. */
@@ -173,7 +178,7 @@ function noChangeText(
   const reason = isGuarded ? 'no guard passes' : 'ignored';
   const states = statesOf(receiver);
   const text = effects.some((it) => 'transitions' in it) ? 'no change' : reason;
-  return `${child ? `${childName(child)}: ` : ''}${text}${states && ` in ${states}`}`;
+  return `${child ? `${childName(root, child)}: ` : ''}${text}${states && ` in ${states}`}`;
 }
 
 /** Returns the child with this number, or the parent of a job. Undefined stands for the root. */
@@ -191,7 +196,8 @@ export function childChangesOf(
   const steps = effects.filter((it) => it.type === 'childMicrostep');
   const stepsOf = Map.groupBy(steps, ({ child }) => child.ref.$child);
   const all = [...steps.map(({ child }) => child), ...childrenIn(before)];
-  return [...new Map(all.map((it) => [it.ref.$child, it]))].flatMap(([number, child]) => {
+  const children = new Map(all.map((it) => [it.ref.$child, it]));
+  return [...children].flatMap(([number, child]) => {
     const [old, kept] = [before, after].map((it) => childTableOf(it)?.byNumber.get(number));
     const { phase, snapshot: last } = kept ?? scopeOf(child.ref)?.dropped ?? child;
     if (child.kind === 'job' || old?.phase === 'stopped') return [];
@@ -205,7 +211,7 @@ export function childChangesOf(
       ...changesOf(first.context, asMachine(last).context),
       phase === 'stopped' && last.status !== 'done' && end,
     ].filter(Boolean);
-    return parts.length > 0 ? `${childName(child)}: ${parts.join(', ')}` : [];
+    return parts.length > 0 ? `${childName(after, child, children)}: ${parts.join(', ')}` : [];
   });
 }
 
@@ -257,7 +263,8 @@ function effectTexts(effects: readonly Effect[], after: AnyMachineSnapshot): str
     } else if (effect.type === 'emit') texts.push(`emits ${eventText(effect.event)}`);
     else if (effect.type === 'invoke') {
       const parent = machineAt(after, effect.invoke.child);
-      texts.push(`${parent ? `${childName(parent)} ` : ''}invokes ${invokeText(effect.invoke)}`);
+      const subject = parent ? `${childName(after, parent)} ` : '';
+      texts.push(`${subject}invokes ${invokeText(effect.invoke)}`);
     }
   }
   return texts;

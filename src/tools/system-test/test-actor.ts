@@ -25,7 +25,7 @@ import { sharedCounters } from '../../services/system/threads/feed.js';
 import { type HostInput, threadHost } from '../../services/system/threads/thread-host.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import { earlyEviction } from '../system-sim/families.js';
-import { hasStub } from '../system-sim/stub-call.js';
+import { hasMachineStub } from '../system-sim/stub-call.js';
 import { connect } from './channel.js';
 import type { Monitor } from './monitor.js';
 import type { Scheduler } from './scheduler.js';
@@ -182,7 +182,7 @@ export class TestActor {
       links: { ...(host.links as LinkHost), probes: false },
       monotonicMs: () => scheduler.now() / 1000,
       unixMs: scheduler.unixMs,
-      hasStub: (child) => hasStub(monitor.system, child),
+      hasStub: (child) => hasMachineStub(monitor.system, child),
       evictsEarly: earlyEviction(stream(context.incarnation, `evictions ${context.name}`)),
       open: (count, queries, restarting) => {
         for (const member of restarting) monitor.recovering.add(member);

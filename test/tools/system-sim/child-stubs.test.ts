@@ -65,6 +65,16 @@ for (const [name, [stubs, result]] of Object.entries(CASES)) {
   });
 }
 
+test('stubs: a name that a promise and a machine share means the promise', async (t) => {
+  const doubling = parentOf('charge', x.fromPromise(real)).provide({
+    actions: { audit: x.assign({ result: ({ context }: any) => 2 * context.result }) },
+  });
+  const definition = defineSystem({ actors: { a: { machine: parentOf('charge', doubling) } } });
+  await using system = testSystem(definition, { stubs: { charge: () => 4 } } as any);
+  await system.advance(100);
+  t.equal((await system.actors.a.getSnapshot()).output, 8);
+});
+
 test('stubs: a missing or an unknown stub is refused, with the names of all depths', async (t) => {
   t.throws(() => search({ actors }), { message: /the invoke 'charge' has no stub/ });
   t.throws(() => testSystem(defineSystem({ actors }), { stubs: { pay: () => 1 } } as any), {

@@ -138,6 +138,26 @@ test('children: stories and coverage name the child', async (t) => {
   t.match(search({ ...shop, invariant: typo }, { seeds: 10 }).warnings, [/chargin.*charging/]);
 });
 
+test('children: a story names an invoke without an id by its logic', async (t) => {
+  const middle = withActors({ ticker }, { invoke: { src: 'ticker' } });
+  const machine = withActors({ middle }, { invoke: { src: 'middle' } });
+  const only = (parent: any) => Object.values<any>(parent.children)[0].getSnapshot();
+  const invariant = ({ a }: any) => !only(only(a)).matches('b');
+  t.match(storyFound({ actors: { a: { machine } }, invariant }), 'a/middle/ticker: a → b');
+});
+
+test("children: a promise's stub does not replace a machine with the same name", async (t) => {
+  for (const invoke of [{ id: 'charge', src: 'payment' }, { src: 'charge' }]) {
+    const id = invoke.id ?? 'kid';
+    const entry = x.sendTo(id, { type: 'pay' });
+    const machine = withActors({ [invoke.src]: payment }, { invoke: { ...invoke, id }, entry });
+    const invariant = ({ a }: any) => a.children[id].getSnapshot().value !== 'paid' || 'paid';
+    const config = { actors: { a: { machine } }, stubs: { charge: () => {} }, invariant };
+    t.equal(explored(config).failure, 'invariant: paid');
+    t.match(search(config, { seeds: 1 }).failures, [/paid/]);
+  }
+});
+
 test('children: a reply reaches the child that has asked, and a story shows its exception', async (t) => {
   const explode = (): never => {
     throw new Error('boom');

@@ -84,7 +84,7 @@ export interface StepperHost {
    * machine can read must not make two states differ.
    */
   readonly keepsErrors?: boolean;
-  /** Whether a stub has this child's name. A child machine with a stub runs as a job. */
+  /** Whether a stub replaces this child machine, which then runs as a job. */
   hasStub?(child: Pick<Invoke, 'id' | 'src'>): boolean;
   /** Applies `concurrency`. A seed has no limits, but uses this to start attempts late. */
   readonly slots?: InvokeSlots;

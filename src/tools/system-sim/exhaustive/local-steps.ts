@@ -43,7 +43,7 @@ import { isHistoryEvent } from '../call-history.js';
 import { copyOfTree } from '../child-copies.js';
 import { EPOCH_MS } from '../clock.js';
 import { simulatedNames } from '../families.js';
-import { hasStub } from '../stub-call.js';
+import { hasMachineStub } from '../stub-call.js';
 import { invokeKey, rejectionReporter } from '../system-run.js';
 import { transitionsOf } from '../vocabulary.js';
 import type { Attempt, Sampled } from './attempt.js';
@@ -174,7 +174,7 @@ export class LocalSteps {
         throw new Error(problem);
       },
       unixMs: () => EPOCH_MS,
-      hasStub: (child) => hasStub(attempt.system, child),
+      hasStub: (child) => hasMachineStub(attempt.system, child),
       onMicrostep: (event, transitions) => attempt.coverage.noteEvent(event.type, transitions),
       ...(attempt.model.readsKeys && { newInvokeKey: (name) => invokeKey(name, ++this.#keyCount) }),
     };
