@@ -7,7 +7,7 @@ import type { Test } from 'tap';
 /** The headless shell comes first, because it starts no user interface for each page. */
 const NAMES = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'];
 
-const chromiumPath = find();
+const chromiumPath = findProgram(NAMES);
 
 /** Test options that skip a browser test if Chromium is missing. */
 export const inChromium = { skip: chromiumPath === undefined && 'Chromium is not installed' };
@@ -97,13 +97,17 @@ export const waitUntil = (page: Page, condition: string) =>
  * return before Chromium has registered the change, and a reload then opens the previous address.
  * A round trip to the page waits until Chromium has registered the change.
  */
-export async function reload(page: Page): Promise<void> {
+export async function reload(page: {
+  evaluate(script: string): Promise<unknown>;
+  reload(): Promise<unknown>;
+}): Promise<void> {
   await page.evaluate('location.href');
   await page.reload();
 }
 
-function find(): string | undefined {
-  for (const name of NAMES) {
+/** Returns the path of the first of these programs that is on the `PATH`. */
+export function findProgram(names: readonly string[]): string | undefined {
+  for (const name of names) {
     for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
       const file = join(folder, name);
       try {
