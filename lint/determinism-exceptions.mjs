@@ -52,6 +52,16 @@ export const EXCEPTIONS = [
     ],
   },
   {
+    reason: 'The promise logic only marks a child that a stub replaces, and never runs.',
+    names: ['Promise'],
+    files: ['src/services/system/logics.ts'],
+  },
+  {
+    reason: 'The variable is set only during the synchronous call of a check.',
+    names: ['module state'],
+    files: ['src/services/system/child-table.ts'],
+  },
+  {
     reason: "The simulator's promise class extends Promise, but schedules no native callback.",
     names: ['Promise'],
     files: ['src/tools/scenarios/sim-promise.ts'],
