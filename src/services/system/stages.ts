@@ -18,7 +18,7 @@ import type { Effect, MachineStepper } from './stepping/stepper.js';
 import type { ActorState } from './storage/records.js';
 
 /** Finds the member of an evicted instance. Both return undefined once that member is removed. */
-export interface Successor {
+interface Successor {
   /** Loads the member if it is idle. Call this only in a turn. */
   load(): object | undefined;
   snapshot(): AnyMachineSnapshot | undefined;

@@ -16,6 +16,7 @@ import { removeFile } from '../../runtime/storage/files/held-files.js';
 import { codeOf, storageError } from '../../runtime/support/errors.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
 import type { Store } from '../store.js';
+import type { Authenticate } from './client-protocol.js';
 import type { ClientRelay } from './client-relay.js';
 import type { Candidate } from './server-connector.js';
 
@@ -29,9 +30,6 @@ export function directoryIdOf(dataDir: string): string | undefined {
   const stats = statSync(dataDir, { bigint: true, throwIfNoEntry: false });
   return stats && `${stats.dev}:${stats.ino}`;
 }
-
-/** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
-export type Authenticate = (token: string) => string | undefined;
 
 export interface AttachPort {
   /** Records whether another process is attached, or may be about to reconnect. */

@@ -199,3 +199,6 @@ export function messageIn<T>(schema: Schema<T>, body: Uint8Array): T {
     throw error instanceof MalformedMessage ? new BadFrame(error.message) : error;
   }
 }
+
+/** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
+export type Authenticate = (token: string) => string | undefined;

@@ -12,11 +12,11 @@ import type { Notice } from '../../runtime/host/notices.js';
 import { serverAddress, splitAddress } from '../../runtime/router/server-address.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { fallbackReply } from '../clients/configuration-fallback.js';
-import type { Authenticate } from './attach-port.js';
 import { BrokenLinkWatch } from './broken-link-watch.js';
 import { CallCombiner } from './call-combiner.js';
 import { ClientConnection } from './client-connection.js';
 import {
+  type Authenticate,
   HEARTBEAT_MS,
   LISTENER_HEARTBEAT_MS,
   type RelayedCall,

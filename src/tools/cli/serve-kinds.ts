@@ -25,10 +25,10 @@ import {
 import { ownStore } from '../../store/remote/shared-store.js';
 import type { Store } from '../../store/store.js';
 import type { ShardedTopology } from '../../store/topology/sharded-topology.js';
-import type { Shown } from '../live/live-page.js';
 import { exhibitOf, storeExhibit } from '../live/store-exhibit.js';
 import { longFlag } from './options.js';
 import { type ServeInvocation, serveOptions } from './serve-options.js';
+import type { RunningServer } from './serve-server.js';
 
 /** The servers whose clients connect to the peer port, by the name of their flag. */
 const CONTENTS = { store: KV_CONTENT, durable: DURABLE_CONTENT };
@@ -36,21 +36,6 @@ const CONTENTS = { store: KV_CONTENT, durable: DURABLE_CONTENT };
 type Values = ServeInvocation['values'];
 
 export type ServerKind = 'redis' | 'system' | keyof typeof CONTENTS;
-
-export interface RunningServer {
-  /** The first entries of the ready line. */
-  readonly addresses: Readonly<Record<string, string>>;
-  /** Resolves if an admin command has stopped the server, and rejects if the server has failed. */
-  readonly stopped: Promise<unknown>;
-  /** The source of the visualizer. A system has none. */
-  readonly shown?: {
-    readonly store: Store<ShardedTopology>;
-    /** The name of the actor that passes the clients' requests to the replicas. */
-    readonly frontEnd: string;
-    exhibit(): Shown;
-  };
-  close(): Promise<void>;
-}
 
 const REDIS_ONLY = [
   'passwordFile',

@@ -14,9 +14,10 @@ import type { ExitCode } from './command.js';
 import { passwordIn, readInputText } from './input-text.js';
 import { longFlag } from './options.js';
 import type { Output } from './output.js';
-import { type RunningServer, type ServerKind, serverKindOf, startKind } from './serve-kinds.js';
+import { type ServerKind, serverKindOf, startKind } from './serve-kinds.js';
 import { openLog } from './serve-log.js';
 import { serveOptions as options, type ServeInvocation } from './serve-options.js';
+import type { RunningServer } from './serve-server.js';
 
 import { tuneCompilers } from './serve-tuning.js';
 

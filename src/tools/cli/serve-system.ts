@@ -11,7 +11,7 @@ import type { Operator } from '../../services/system/cluster/access/operator.js'
 import { startSystem } from '../../services/system/index.js';
 import type { LogEvent } from '../../store/telemetry/events.js';
 import type { Telemetry } from '../../store/telemetry/telemetry.js';
-import type { RunningServer } from './serve-kinds.js';
+import type { RunningServer } from './serve-server.js';
 
 export async function serveSystem(
   file: string,

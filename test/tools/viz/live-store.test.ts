@@ -7,7 +7,7 @@ import { nowText } from '../../../src/tools/viz/model/now-text.js';
 import { isOffline, troubleText } from '../../../src/tools/viz/model/picture-text.js';
 import { DEFAULT_SETUP, Player } from '../../../src/tools/viz/model/player.js';
 import { Recording } from '../../../src/tools/viz/model/recording.js';
-import { isServed } from '../../../src/tools/viz/model/shard-placement.js';
+import { isServed } from '../../../src/tools/viz/model/shard-owners.js';
 
 const NODE = Object(new Player(DEFAULT_SETUP).recording.stateOf('n1', Infinity).snapshot).context;
 const GROUP_1 = ['g1n1', 'g1n2', 'g1n3'];

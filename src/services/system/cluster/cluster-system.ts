@@ -19,7 +19,7 @@ import type { References } from '../application/references.js';
 import { REAL_CLOCK } from '../application/snapshot-reader.js';
 import type { CloseOptions, RunningSystem } from '../options.js';
 import { CallerPort, type PortStatus } from './access/caller-port.js';
-import { lazyAdmin } from './access/operator.js';
+import { lazyAdmin } from './access/lazy-admin.js';
 import type { Command } from './calls/messages.js';
 import { RemoteApplication } from './calls/remote-application.js';
 import { remoteReferences } from './calls/remote-references.js';

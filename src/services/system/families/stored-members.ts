@@ -227,7 +227,7 @@ export function isConverting(stored: StoredCode | undefined, version: string | u
 }
 
 /** Throws `INCOMPATIBLE` if `isConverting`. */
-export function assertConverted(
+function assertConverted(
   family: string,
   stored: StoredCode | undefined,
   version: string | undefined,

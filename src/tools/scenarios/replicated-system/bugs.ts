@@ -1,5 +1,6 @@
 /** The injected bugs of the scenario `replicated-system`, by the guarantee that they break. */
 
+import type { CallerLink } from '../../../services/system/cluster/calls/caller-link.js';
 import type { Relay } from '../../../services/system/cluster/calls/relay.js';
 import type { DriverLink } from '../../../services/system/cluster/driver-host.js';
 import type { StartOutcome } from '../../../services/system/cluster/start-rule.js';
@@ -11,7 +12,12 @@ import type { StoredMembers } from '../../../services/system/families/stored-mem
 import type { CallerTable } from '../../../services/system/messaging/caller-table.js';
 import { ROW, rowsOf } from '../../../services/system/storage/link-rows.js';
 import { decodeRow } from '../../../services/system/storage/rows.js';
-import type { CallerProcess } from './caller-process.js';
+
+/** The parts of a remote caller that a bug can change. */
+interface CallerParts {
+  readonly application: { identify(id: number, expiredUpTo: number): void; onSession(): void };
+  readonly link: CallerLink;
+}
 
 export interface ClusterBug {
   readonly what: string;
@@ -28,7 +34,7 @@ export interface ClusterBug {
   onRead?(tenure: Tenure): void;
   /** These three replace methods of a new object. */
   onRelay?(relay: Relay): void;
-  onCaller?(caller: CallerProcess): void;
+  onCaller?(caller: CallerParts): void;
   onCallerTable?(table: CallerTable): void;
   /** Replaces the rule that ends a start. */
   startOutcome?(activeVersion: string | undefined): StartOutcome;

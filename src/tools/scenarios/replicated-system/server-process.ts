@@ -7,7 +7,6 @@ import { StartRule } from '../../../services/system/cluster/start-rule.js';
 import type { TableClient } from '../../../services/system/cluster/table/client.js';
 import type { TableState } from '../../../services/system/cluster/table/protocol.js';
 import { BankApplication } from './bank-application.js';
-import type { CallerProcess } from './caller-process.js';
 import { SimDrivers } from './drivers.js';
 import type { LaggingReplica } from './lagging-replica.js';
 import type { TableHost, TableParts } from './table-host.js';
@@ -16,7 +15,12 @@ import { FreezingThread } from './threads.js';
 const LOAD_MS_MAX = 300;
 const POLL_MS = 50;
 /** Shorter than many freezes, so that callers expire. */
-export const CALLER_TTL_MS = 4_000;
+const CALLER_TTL_MS = 4_000;
+
+/** A remote caller, as its server sees it. */
+interface ConnectedCaller {
+  arrive(from: ServerProcess, frame: readonly Uint8Array[]): void;
+}
 
 /** The environment of all processes. */
 export interface Cluster extends TableParts {
@@ -24,7 +28,7 @@ export interface Cluster extends TableParts {
   readonly table: TableHost;
   readonly processes: Map<string, ServerProcess>;
   /** By the numbers of their current connections. */
-  readonly connections: Map<number, CallerProcess>;
+  readonly connections: Map<number, ConnectedCaller>;
   readonly servers: readonly string[];
   /** Called when the start of a process rejects, or its version does not fit. */
   rollBack(process: ServerProcess): void;

@@ -13,7 +13,7 @@ import type {
 import type { AttemptPicture, TaskPicture } from '../../sim/pictures.js';
 import { hasCrashed } from './actor-state.js';
 import { canCommit, coordinatorAt, isIsolated, latestLeader, type Moment } from './reach.js';
-import { isServed } from './shard-placement.js';
+import { isServed } from './shard-owners.js';
 import { isWorker, tasksOf } from './tasks.js';
 
 type Fault = 'down' | 'paused' | 'stalled' | 'cut off' | 'unreachable';

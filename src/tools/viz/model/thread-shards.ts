@@ -8,7 +8,7 @@ import { type GroupId, NO_GROUP } from '../../../../machines/shards/configuratio
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 import { raftNodeOf, roleOf } from './raft-node.js';
-import { withOneServer } from './shard-placement.js';
+import { withOneServer } from './shard-owners.js';
 
 type Shown = ShownController | ShownGroup;
 

@@ -3,17 +3,15 @@
  * only the frames of sessions (`cluster/calls/`), and never reach a replica. A connection through
  * the data directory may also carry admin commands.
  */
+
 import { hasClusterVersion8 } from '../../../../../actors/cluster-version.js';
 import { concatenate } from '../../../../../actors/codec/bytes.js';
 import type { Connection, ConnectionHandler } from '../../../../runtime/gateway/transport.js';
 import { messageOf } from '../../../../runtime/support/errors.js';
 import type { Timer } from '../../../../runtime/support/event-loop.js';
-import {
-  type AttachPort,
-  type Authenticate,
-  listenForAttach,
-} from '../../../../store/remote/attach-port.js';
+import { type AttachPort, listenForAttach } from '../../../../store/remote/attach-port.js';
 import { ClientConnection } from '../../../../store/remote/client-connection.js';
+import type { Authenticate } from '../../../../store/remote/client-protocol.js';
 import {
   HEARTBEAT_MS,
   type RelayedCall,

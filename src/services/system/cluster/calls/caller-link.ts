@@ -13,7 +13,7 @@ const TICK_MS = 500;
 /** A caller that closes waits this long for the system to confirm that. Its id expires anyway. */
 const FAREWELL_MS = 500;
 
-export interface CallerListener extends LinkListener {
+interface CallerListener extends LinkListener {
   /**
    * Precedes `onSession`. If the caller's id has expired, `expiredUpTo` is the correlation number
    * of the last call that may have arrived. No call up to that one may be repeated. Else it is 0.
