@@ -183,8 +183,8 @@ export interface MachineHost extends StepperHost {
   reportIgnored?(message: Delivery): void;
   /** Receives each step once it is stored. Only a system with `onStep` has this. */
   readonly reportStep?: ((report: StepReport) => void) | undefined;
-  /** Reports a rejected promise that `retries` will run again. */
-  reportRetry?(name: Address, failed: FailedAttempt): void;
+  /** Reports a rejected promise that `retries` will run again. `path` is like `item/ship`. */
+  reportRetry?(name: Address, failed: FailedAttempt, path: string): void;
   /** Returns true only once for each invoke that the machine declares. */
   isFirstDrop?(invoke: Invoke): boolean;
   /** Called before the start. */

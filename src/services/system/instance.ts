@@ -17,7 +17,7 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
-import { addressed, type ChildRef, isChildRef } from './child-table.js';
+import { addressed, type ChildRef, childTableOf, isChildRef } from './child-table.js';
 import type { SystemFamily } from './define.js';
 import type { DelayedPromises } from './delayed-promises.js';
 import { FATAL_STEP, type FatalWork, fatalError, ownWork, type Work } from './fatal-work.js';
@@ -30,6 +30,7 @@ import { hideSender, withSender } from './messaging/peers.js';
 import type { Outbox } from './outbox.js';
 import { invokesPromise } from './promise-options.js';
 import { type IdleStage, STOPPED, type Stage } from './stages.js';
+import { childPathOf } from './step-details.js';
 import { Bursts } from './stepping/bursts.js';
 import { eventOfTimer, restartInputs, settleInvoke } from './stepping/machine-inputs.js';
 import { type Effect, MachineStepper, type Step } from './stepping/stepper.js';
@@ -501,7 +502,10 @@ export class MachineInstance {
     const { delayed, outbox, host } = this.#driver;
     const invoke = this.#stepper?.work.invokeOf(timer);
     if (invoke !== undefined) delayed.add('retryingPromises', invoke);
-    if (failed && host.reportRetry) outbox.whenStored(() => host.reportRetry?.(this.name, failed));
+    const root = this.#stepper?.snapshot;
+    if (failed === undefined || root === undefined || host.reportRetry === undefined) return;
+    const path = childPathOf(root.machine, childTableOf(root)?.byNumber, failed.invoke.child);
+    outbox.whenStored(() => host.reportRetry?.(this.name, failed, path ?? failed.invoke.id));
   }
 
   #sendToInvoke(invoke: Invoke, given: AnyEventObject): void {

@@ -156,7 +156,16 @@ export function stepText(step: Observation, delay = ''): string {
     ...effectTexts(effects, after),
   ];
   const text = results.filter(Boolean).join('; ') || noChangeText(before, step.event, effects);
-  return `${causeText(step.event, delay)}: ${text}`;
+  return `${causeText(step.event, outcomeReceiverText(before, step.event) + delay)}: ${text}`;
+}
+
+/** Children of one machine get outcomes that look alike, so the story names the child. */
+function outcomeReceiverText(root: AnyMachineSnapshot, event: AnyEventObject): string {
+  const { to, isOutcome } = destinationOf(event) ?? {};
+  const children = childTableOf(root)?.byNumber;
+  const job = isOutcome && typeof to === 'number' ? children?.get(to) : undefined;
+  const path = childPathOf(root.machine, children, job?.parent);
+  return path === undefined ? '' : ` for the child ${path}`;
 }
 
 function withPhrase(verb: string, snapshot: AnyMachineSnapshot): string {

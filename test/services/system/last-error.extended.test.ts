@@ -29,7 +29,7 @@ test("a child's retried promise shows its error in inspect, health and onEvent",
   const error = { message: 'the carrier refused our token' };
   t.has(reports[0], {
     level: 'warn',
-    message: `attempt 1 of 99 of 'ship' in 'order#4711' failed, and the next starts in 0 ms: ${error.message}`,
+    message: `attempt 1 of 99 of 'parcel/ship' in 'order#4711' failed, and the next starts in 0 ms: ${error.message}`,
     fields: { name: 'order#4711', id: 'ship', attempt: 1, error },
   });
 

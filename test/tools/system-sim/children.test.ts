@@ -232,3 +232,14 @@ test('children: the search says what it cannot model', async (t) => {
   t.has(explored(spawning(() => promise, { stubs: { k: () => 1 } })), { verdict: 'complete' });
   t.has(explored(spawning(() => ticker)), { verdict: 'complete', states: 3 });
 });
+
+test('children: a story names the child that gets the outcome of a promise', async (t) => {
+  const leg = withActors(
+    { book: x.fromPromise(async () => {}) },
+    chain({ booking: { invoke: { src: 'book', onDone: 'booked' } }, booked: {} }),
+  );
+  const machine = withActors({ leg }, { invoke: { id: 'hotel', src: 'leg' } });
+  const invariant = ({ trip }: any) => !trip.children.hotel.getSnapshot().matches('booked');
+  const actors = { trip: { machine, persist: false } };
+  t.match(storyFound({ actors, invariant, stubs: { book: () => 1 } }), ' for the child hotel: ');
+});

@@ -276,9 +276,9 @@ function ignoredReporter(
 function retryReporter(context: PortContext): Required<MachineHost>['reportRetry'] {
   // These have a limit of their own, so that a provider's outage cannot hide an exception.
   const report = boundedReports(context);
-  return (name, { invoke: { id, src }, error, ...numbers }) => {
+  return (name, { invoke: { id, src }, error, ...numbers }, path) => {
     const { attempt, maxAttempts, delayMs } = numbers;
-    const failed = `attempt ${attempt} of ${maxAttempts} of '${id}' in '${name}' failed`;
+    const failed = `attempt ${attempt} of ${maxAttempts} of '${path}' in '${name}' failed`;
     const message = `${failed}, and the next starts in ${delayMs} ms: ${messageOf(error)}`;
     const fields = { name, id, src, ...numbers, error: describeFailure(error), count: 1 };
     report('warn', ATTEMPT_FAILED_EVENT, message, fields);
