@@ -321,7 +321,10 @@ export class References {
       this.#cluster,
     );
     if (body.length > STORED_MESSAGE_BYTES_MAX) throw oversizedError(event, 'of a call');
-    if (traceparent !== undefined) body = withTraceparent(body, traceparent);
+    // A trace is no part of the event, so a call during an upgrade proceeds without its trace.
+    if (traceparent !== undefined && hasClusterVersion8(this.#cluster)) {
+      body = withTraceparent(body, traceparent);
+    }
     const key =
       idempotencyKey === undefined
         ? undefined

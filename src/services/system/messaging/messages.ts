@@ -7,7 +7,7 @@
  * first bytes of a payload. The event is in the format of `runtime/structured/`.
  *
  * A message with a `traceparent` has it at the end of its label, after the type and enough zeros to
- * fill the longest label. Release 0.10.0 skips the label, so it can read such a message too.
+ * fill the longest label. From cluster version 8: release 0.10.0 would print it as the type.
  *
  * If the message has the input of a new member, the pair `[event, input]` replaces the event.
  *
