@@ -64,12 +64,20 @@ type Place = 'an actor' | 'a member';
 /** Returns a function that starts an incarnation, and one that reads its latest snapshot. */
 function hostIn(place: Place, spec: { machine: oldest.AnyStateMachine; persist: boolean }) {
   let latest: unknown;
+  let startMs = 0;
   const options = {
     isFamily: place === 'a member',
     observe: (...step: unknown[]) => (latest = step[3]),
   };
   return {
     start: (records: Uint8Array[] = []) => new TestHost(spec, records, options).settle(),
+    /** The wall clock continues. The first timer finds the member, which stays idle until then. */
+    restartFamily(host: TestHost): TestHost {
+      startMs += host.now / 1000;
+      const next = new TestHost(spec, host.records, { ...options, startMs }).settle();
+      next.now = 1;
+      return next.turn();
+    },
     read: (host: TestHost) => (options.isFamily ? latest : host.snapshot) as typeof host.snapshot,
     message(event: oldest.AnyEventObject) {
       const payload = withRoute(encodeMessage('event', event), { from: 'other', to: 'me#a' });
@@ -87,6 +95,9 @@ async function compare(seed: number, place: Place, persist: boolean, counts: Cou
   const spec = { machine: generateMachine(x, stream(seed, 'machine'), around), persist };
   const random = stream(seed, 'steps');
   const isActive = () => actor.getSnapshot().status === 'active';
+  const fireDue = () => {
+    for (const it of timers) if (it.at === clock.now && isActive() && timers.delete(it)) it.fire();
+  };
   const interpreted = watchInterpreter(spec.machine);
   const hosts = hostIn(place, spec);
   let host = hosts.start();
@@ -109,8 +120,7 @@ async function compare(seed: number, place: Place, persist: boolean, counts: Cou
     const choice = random.pick(['event', 'event', 'timer', 'promise', 'restart']);
     if (choice === 'timer' && timers.size > 0) {
       clock.now = Math.min(...host.timers.values());
-      for (const it of timers)
-        if (it.at === clock.now && isActive() && timers.delete(it)) it.fire();
+      fireDue();
       host.now = clock.now;
       host.turn();
     } else if (choice === 'promise' && promises.size > 0) {
@@ -122,13 +132,16 @@ async function compare(seed: number, place: Place, persist: boolean, counts: Cou
       host.turn();
       await null;
     } else if (choice === 'restart' && persist) {
-      host = hosts.start(host.records);
+      const isMember = place === 'a member';
+      host = isMember ? hosts.restartFamily(host) : hosts.start(host.records);
       // A restart reads a copy of the constant from the disk.
       const { context } = actor.getSnapshot();
       context.mode = structuredClone(context.mode);
       Object.assign(seen, { sent: [], emitted: [] });
-      clock.now = 0;
-      for (const timer of timers) timer.at = timer.micros;
+      // An actor restarts with the wall clock set back, so its timers get their whole delay.
+      for (const timer of timers) timer.at = isMember ? timer.at - clock.now : timer.micros;
+      clock.now = host.now;
+      fireDue();
     } else {
       const event = { type: random.pick(EVENTS) };
       actor.send(event);

@@ -11,5 +11,5 @@ test('replicated-system: a bank stays exact through takeovers', async (t) => {
 
 test('replicated-system: a bank on five servers stays exact too', async (t) => {
   const run = (seed: number) => simulate({ scenario, seed, nodes: 5, durationMicros: 10_000_000 });
-  checkSeeds(t, { seeds: 4, run, reached: ["system: a server reports 'replaced'"] });
+  checkSeeds(t, { seeds: 8, run, reached: ["system: a server reports 'replaced'"] });
 });
