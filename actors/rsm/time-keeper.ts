@@ -110,7 +110,7 @@ export class TimeKeeper {
 
   /** Whether the wall clock and the log's Unix time differ by too much to slew. */
   get wasSet(): boolean {
-    return this.canStamp && this.#isAgreed && Math.abs(this.#lagMicros) >= SET_MICROS;
+    return this.canStamp && this.#isAgreed() && Math.abs(this.#lagMicros()) >= SET_MICROS;
   }
 
   /**
@@ -118,9 +118,9 @@ export class TimeKeeper {
    * downtime, or be unable to count it.
    */
   get hasStaleLag(): boolean {
-    if (!this.canStamp || !this.#isAgreed) return false;
+    if (!this.canStamp || !this.#isAgreed()) return false;
     const recorded = this.#relation.lagMicros;
-    return !Number.isFinite(recorded) || this.#lagMicros + this.#reading.errorMicros > recorded;
+    return !Number.isFinite(recorded) || this.#lagMicros() + this.#reading.errorMicros > recorded;
   }
 
   /**
@@ -139,8 +139,8 @@ export class TimeKeeper {
     this.#turnMicros = now;
     if (reading !== this.#reading) this.#read(reading);
     if (this.#phase === 'ready') this.#countDowntime();
-    if (!this.canStamp || !this.#isAgreed) return;
-    const lagMicros = this.#lagMicros;
+    if (!this.canStamp || !this.#isAgreed()) return;
+    const lagMicros = this.#lagMicros();
     if (Math.abs(lagMicros) >= SET_MICROS) return;
     this.#slewMicros += Math.min(slewMax, Math.max(-slewMax, lagMicros));
   }
@@ -177,8 +177,8 @@ export class TimeKeeper {
    * that entry first.
    */
   prepare(logger: LoggerPort): Uint8Array | undefined {
-    const lagMicros = this.#lagMicros;
-    if (this.#phase === 'ready' && !this.#isAgreed && lagMicros >= SET_MICROS) {
+    const lagMicros = this.#lagMicros();
+    if (this.#phase === 'ready' && !this.#isAgreed() && lagMicros >= SET_MICROS) {
       logger.log('warn', textOfUncounted(lagMicros));
     }
     this.#phase = 'stamping';
@@ -226,7 +226,7 @@ export class TimeKeeper {
   #forgetSteps(): void {
     const { epochMicros, errorMicros } = this.#reading;
     this.#wasStepped = false;
-    if (this.#isAgreed) this.#epochMicrosMax = epochMicros + errorMicros;
+    if (this.#isAgreed()) this.#epochMicrosMax = epochMicros + errorMicros;
   }
 
   #read(reading: ClockReading): void {
@@ -246,16 +246,16 @@ export class TimeKeeper {
       return;
     }
     if (this.#wasStepped) return;
-    const downtime = this.#lagMicros - this.#relation.lagMicros - this.#reading.errorMicros;
+    const downtime = this.#lagMicros() - this.#relation.lagMicros - this.#reading.errorMicros;
     if (downtime > 0 && downtime <= this.#awayMicrosMax) this.#baseMicros += Math.floor(downtime);
   }
 
-  get #isAgreed(): boolean {
+  #isAgreed(): boolean {
     return Number.isFinite(this.#reading.errorMicros);
   }
 
   /** How far the log's Unix time is behind the wall clock. */
-  get #lagMicros(): number {
+  #lagMicros(): number {
     return this.#turnMicros + this.#reading.epochMicros - this.#relation.offsetMicros - this.now();
   }
 }

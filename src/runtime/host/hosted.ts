@@ -136,7 +136,7 @@ export class Hosted {
   }
 
   /** Whether an endpoint's messages must wait for `resume`. */
-  get #isHolding(): boolean {
+  #isHolding(): boolean {
     return this.#held.length > 0 || this.isPaused;
   }
 
@@ -270,7 +270,7 @@ export class Hosted {
     this.#endpoint = endpoint;
     const deliver = (envelope: Envelope) => endpoint.deliver(envelope);
     router.attach(setup.id, {
-      deliver: (it) => (this.#isHolding ? this.#hold(it, deliver) : endpoint.deliver(it)),
+      deliver: (it) => (this.#isHolding() ? this.#hold(it, deliver) : endpoint.deliver(it)),
       lost: (correlation) => endpoint.lost(correlation),
     });
     host.add(endpoint, () =>
@@ -297,7 +297,7 @@ export class Hosted {
     return {
       send: (from, incarnation, message) => {
         if (this.isMuted) return;
-        if (this.#isHolding) this.#hold(message, (copy) => router.send(from, incarnation, copy));
+        if (this.#isHolding()) this.#hold(message, (copy) => router.send(from, incarnation, copy));
         else router.send(from, incarnation, message);
       },
       flush: () => router.flush(),
@@ -310,7 +310,7 @@ export class Hosted {
   readonly #openRelay: EndpointContext['openRelay'] = (deliver, blocking) => {
     const { router } = this.#parts;
     this.#gateway = {
-      deliver: (it) => (this.#isHolding ? this.#hold(it, deliver) : void deliver(it)),
+      deliver: (it) => (this.#isHolding() ? this.#hold(it, deliver) : void deliver(it)),
       // Message loss between servers is not reported. The request times out instead.
       lost: () => {},
       flush: () => blocking?.flush(),
@@ -320,7 +320,7 @@ export class Hosted {
     return {
       forward: (server, message) => {
         if (this.isMuted) return;
-        if (this.#isHolding) this.#hold(message, (copy) => router.forward(server, copy));
+        if (this.#isHolding()) this.#hold(message, (copy) => router.forward(server, copy));
         else router.forward(server, message);
       },
       flush: () => router.flush(),

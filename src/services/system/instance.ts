@@ -156,7 +156,7 @@ export class MachineInstance {
 
   /** Undefined in the idle stages. */
   get snapshot(): AnyMachineSnapshot | undefined {
-    return this.#stepper?.snapshot;
+    return this.#stepper()?.snapshot;
   }
 
   /** Like `snapshot`, but an idle instance gives its stored state, or the one before its crash. */
@@ -165,7 +165,7 @@ export class MachineInstance {
     return stage.name === 'stored' ? stage.state.snapshot : (this.snapshot ?? this.#stoppedIn);
   }
 
-  get #stepper(): MachineStepper | undefined {
+  #stepper(): MachineStepper | undefined {
     return this.#stage.stepper;
   }
 
@@ -236,7 +236,7 @@ export class MachineInstance {
   /** Cancels the timers and invokes. The effects of earlier steps still leave. */
   stop(next: IdleStage = STOPPED): void {
     const driver = this.#driver;
-    const { timers = [], invokes = [] } = this.#stepper?.save() ?? {};
+    const { timers = [], invokes = [] } = this.#stepper()?.save() ?? {};
     for (const [name] of timers) driver.cancelTimer(this, name);
     for (const [invoke] of invokes) driver.outbox.whenStored(() => driver.stopInvoke(invoke));
     driver.settled.delete(this);
@@ -252,7 +252,7 @@ export class MachineInstance {
       const message = `'${type}' reached '${this.name}' in its final state`;
       return this.#ignore(delivery, message);
     }
-    if (this.#stepper?.isForStoppedChild(event)) {
+    if (this.#stepper()?.isForStoppedChild(event)) {
       const message = `'${event['event']?.type}' reached a stopped child of '${this.name}'`;
       return this.#ignore(delivery, message);
     }
@@ -264,7 +264,7 @@ export class MachineInstance {
       const error = new ConclaveError('STEP_FAILED', message, { cause });
       return { reason: 'threw', error, isReported: true };
     }
-    if (!isStrict || this.#stepper?.hasTakenTransition) return undefined;
+    if (!isStrict || this.#stepper()?.hasTakenTransition) return undefined;
     const leaves = leavesOf(this.snapshot.value).join(', ');
     const state = leaves === '' ? '' : ` in the state '${leaves}'`;
     const message = `'${this.name}' takes no transition for '${type}'${state}`;
@@ -272,7 +272,7 @@ export class MachineInstance {
   }
 
   fireTimer(name: string): void {
-    const stepper = this.#stepper;
+    const stepper = this.#stepper();
     if (!stepper?.timers.has(name)) return;
     const { attempt } = stepper.timers.get(name) as Timer;
     if (attempt === 'timeout') {
@@ -345,7 +345,7 @@ export class MachineInstance {
   /** Call this while the stepper has the invokes of the record, as it does after a failed step. */
   #storeOutcomes(): void {
     const { settled, spec, host } = this.#driver;
-    const invokes = this.#stepper?.state.invokes ?? [];
+    const invokes = this.#stepper()?.state.invokes ?? [];
     const pending = [...(settled.get(this) ?? [])].filter(([it]) => invokes.includes(it));
     if (pending.length === 0) return;
     const outcomes = new Map(pending.map(([it, outcome]) => [invokes.indexOf(it), outcome]));
@@ -376,7 +376,7 @@ export class MachineInstance {
   /** Takes a step and performs its effects. If the step fails, it is rolled back instead. */
   #step(event: AnyEventObject, cause: StepCause): StepFailure | undefined {
     const { steps, spec } = this.#driver;
-    const stepper = this.#stepper as MachineStepper;
+    const stepper = this.#stepper() as MachineStepper;
     const before = stepper.checkpoint();
     const step = this.#attempt(event, () => stepper.step(event), cause?.traceparent);
     if ('error' in step) {
@@ -416,10 +416,10 @@ export class MachineInstance {
       this.finishedMs = finishedMs;
       return { error: error as Error, isUnstorable, isFinal: FATAL_STEP in Object(error) };
     }
-    this.#stepper?.commit();
+    this.#stepper()?.commit();
     // A comparison of the bytes sees changes in place too.
     if (record !== undefined && isSameBytes(record, this.record)) return step;
-    if (event !== undefined && this.#stepper?.hasTakenTransition) this.#driver.updated(this);
+    if (event !== undefined && this.#stepper()?.hasTakenTransition) this.#driver.updated(this);
     if (record === undefined) return step;
     this.#store(record);
     if (event !== undefined) this.#publish();
@@ -430,7 +430,7 @@ export class MachineInstance {
   #undoChangesInPlace(): void {
     if (this.#matchesRecord()) return;
     const stored = decodeRecord(this.record as Uint8Array, this.#driver.spec.machine);
-    this.#stepper?.replaceData(stored);
+    this.#stepper()?.replaceData(stored);
   }
 
   #matchesRecord(): boolean {
@@ -442,7 +442,7 @@ export class MachineInstance {
   }
 
   #encode(): Uint8Array {
-    const stepper = this.#stepper as MachineStepper;
+    const stepper = this.#stepper() as MachineStepper;
     const { state } = stepper;
     if (this.finishedMs !== undefined) state.finishedMs = this.finishedMs;
     return stepper.encode(state, this.#driver.headerBytes(this));
@@ -500,9 +500,9 @@ export class MachineInstance {
 
   #beginBackoff({ timer, failed }: Extract<Effect, { type: 'setTimer' }>): void {
     const { delayed, outbox, host } = this.#driver;
-    const invoke = this.#stepper?.work.invokeOf(timer);
+    const invoke = this.#stepper()?.work.invokeOf(timer);
     if (invoke !== undefined) delayed.add('retryingPromises', invoke);
-    const root = this.#stepper?.snapshot;
+    const root = this.#stepper()?.snapshot;
     if (failed === undefined || root === undefined || host.reportRetry === undefined) return;
     const path = childPathOf(root.machine, childTableOf(root)?.byNumber, failed.invoke.child);
     outbox.whenStored(() => host.reportRetry?.(this.name, failed, path ?? failed.invoke.id));
@@ -514,7 +514,7 @@ export class MachineInstance {
     const event = spec.persist ? copyData(given) : given;
     outbox.whenStored(() => {
       if (running.has(invoke)) running.get(invoke)?.send(event);
-      else if (host.isClosing() && this.#stepper?.work.isPending(invoke)) {
+      else if (host.isClosing() && this.#stepper()?.work.isPending(invoke)) {
         const reason = 'because no invoke starts during close()';
         host.reportDrop(`dropped '${event.type}' for the invoke '${invoke.id}', ${reason}`);
       }
@@ -524,7 +524,7 @@ export class MachineInstance {
   #invoke(invoke: Invoke): void {
     const driver = this.#driver;
     const { spec, host } = driver;
-    const stepper = this.#stepper as MachineStepper;
+    const stepper = this.#stepper() as MachineStepper;
     // As in XState, an invoke does not start if the same step has already left its state.
     if (!stepper.work.isPending(invoke)) return;
     if (invoke.attempt !== undefined) driver.delayed.add('retryingPromises', invoke);
@@ -555,7 +555,7 @@ export class MachineInstance {
         mayStartAttemptsLate(host) &&
         spec.retries &&
         stepper.work.attemptTimerOf(invoke, 'timeout');
-      if (timeout && this.#stepper === stepper && stepper.work.isPending(invoke)) {
+      if (timeout && this.#stepper() === stepper && stepper.work.isPending(invoke)) {
         driver.setTimer(this, timeout, (stepper.timers.get(timeout) as Timer).delayMicros);
       }
       this.#runInvoke(stepper, invoke, (onCrashes) => {
@@ -579,7 +579,7 @@ export class MachineInstance {
     const healthyFromMs = host.monotonicMs() + (host.supervisor?.windowMs ?? Infinity);
     const forgetOldCrashes = (): void => {
       // The timers and sockets of an earlier run can outlast that run, and prove nothing.
-      if (this.#stepper !== stepper || host.monotonicMs() < healthyFromMs) return;
+      if (this.#stepper() !== stepper || host.monotonicMs() < healthyFromMs) return;
       this.#crashedKeys?.delete(invoke.key);
       fatalWork?.forget(work);
     };
@@ -605,7 +605,7 @@ export class MachineInstance {
     const { spec, host, settled, fatalWork } = this.#driver;
     const problem = `the invoke '${invoke.id}' has an uncaught exception`;
     if (
-      this.#stepper !== stepper ||
+      this.#stepper() !== stepper ||
       !stepper.work.isPending(invoke) ||
       settled.get(this)?.has(invoke)
     ) {
@@ -642,12 +642,12 @@ export class MachineInstance {
   }
 
   #noteOutcome(stepper: MachineStepper, invoke: Invoke, outcome: Outcome): void {
-    if (this.#stepper !== stepper || !this.#keepsOutcomeOf(invoke)) return;
+    if (this.#stepper() !== stepper || !this.#keepsOutcomeOf(invoke)) return;
     getOrAdd(this.#driver.settled, this, () => new Map()).set(invoke, copyOfOutcome(outcome));
   }
 
   #handleOutcome(stepper: MachineStepper, invoke: Invoke, outcome: Outcome): void {
-    if (this.#stepper !== stepper) return;
+    if (this.#stepper() !== stepper) return;
     const failure = stepper.work.isPending(invoke) ? this.#settle(invoke, outcome) : undefined;
     // A restart would only repeat the step, or fail to store its state in the same way.
     const isFinal = failure && (this.#keepsOutcomeOf(invoke) || failure.isUnstorable === true);
@@ -668,7 +668,7 @@ export class MachineInstance {
 
   /** If the step fails, the invoke stays pending. */
   #settle(invoke: Invoke, outcome: Outcome): StepFailure | undefined {
-    const stepper = this.#stepper as MachineStepper;
+    const stepper = this.#stepper() as MachineStepper;
     const before = stepper.checkpoint();
     const event = settleInvoke(stepper, invoke, outcome);
     const failure = event && this.#ownStep(event, invoke);

@@ -119,11 +119,11 @@ export class CallLog {
   /** Whether an idle driver must look for rows that it can delete. */
   get needsCleanup(): boolean {
     const remoteCount = this.#remoteCallers.size + this.#changedCallers.size + this.#remoteRowCount;
-    return remoteCount > 0 || this.#hasLargeReplies;
+    return remoteCount > 0 || this.#hasLargeReplies();
   }
 
   /** Whether the stored replies take enough of a cluster's memory to be worth a write. */
-  get #hasLargeReplies(): boolean {
+  #hasLargeReplies(): boolean {
     return this.#isReplicated && this.#replyBytes > IDLE_REPLY_BYTES_MAX();
   }
 
@@ -143,7 +143,7 @@ export class CallLog {
     if (!this.needsCleanup) return false;
     this.#collectConfirmed();
     const isWorthWrite = ({ bytes, hasRemoteReply }: LoggedRow): boolean =>
-      hasRemoteReply || (bytes > 0 && this.#hasLargeReplies);
+      hasRemoteReply || (bytes > 0 && this.#hasLargeReplies());
     const rows = [...this.#rows, ...this.#needless];
     const helps = this.#changedCallers.size > 0 || rows.some(isWorthWrite);
     this.#hasChanged ||= helps;

@@ -223,19 +223,20 @@ export class ClusterServer {
       this.#learn(table);
       if (role === 'active' && table.holder === server) this.link.follow(activeIn(table));
       this.reconsider();
-    } else if (payload[0] === TRAFFIC.toActive) this.#relay?.receive(server, decodeFrame(payload));
+    } else if (payload[0] === TRAFFIC.toActive)
+      this.#relay()?.receive(server, decodeFrame(payload));
     else {
       const reader = new ByteReader(payload.subarray(1));
       const connection = reader.number();
       if (payload[0] === TRAFFIC.toCaller) this.#ports.toCaller(connection, [reader.rest()]);
-      else this.#relay?.receiveFromCaller({ server, connection }, reader.rest());
+      else this.#relay()?.receiveFromCaller({ server, connection }, reader.rest());
     }
   }
 
   /** Passes a frame of a remote caller of this server to the active server. */
   fromCaller(connection: number, frame: Uint8Array): void {
     const { server } = this.link.active ?? {};
-    if (server === this.#name) this.#relay?.receiveFromCaller({ server, connection }, frame);
+    if (server === this.#name) this.#relay()?.receiveFromCaller({ server, connection }, frame);
     else if (server) this.#ports.transmit(server, [headOf(TRAFFIC.fromCaller, connection), frame]);
   }
 
@@ -271,7 +272,7 @@ export class ClusterServer {
   }
 
   /** Undefined unless the drivers have booted. */
-  get #relay(): Relay | undefined {
+  #relay(): Relay | undefined {
     return this.role === 'starting' ? undefined : this.#epoch?.relay;
   }
 
@@ -287,7 +288,7 @@ export class ClusterServer {
     this.reconsider();
     this.#announce('always');
     this.link.tick();
-    this.#relay?.tick();
+    this.#relay()?.tick();
     if (this.role === 'active' && leader() !== this.#name) requestLeadership();
   }
 

@@ -102,7 +102,7 @@ export class StoredMembers {
    */
   convertAll(visit?: MemberVisitor, loader = this.#loader): this {
     const { log, labels } = this;
-    const isOutdated = this.#isOutdated;
+    const isOutdated = this.#isOutdated();
     assertConverted(this.#family, this.#storedCode, this.#source.code?.version);
     this.pass = this.#storedCode?.pass;
     if (this.#storedCode !== undefined) this.#storeCode();
@@ -129,7 +129,7 @@ export class StoredMembers {
     const version = this.#source.code?.version;
     assertConverted(this.#family, stored, version);
     // Stored code proves cluster version 8, even if this server has yet to learn of that version.
-    if (!this.#isOutdated || (stored === undefined && !this.#hasSummaries)) return this;
+    if (!this.#isOutdated() || (stored === undefined && !this.#hasSummaries())) return this;
     if (changes === 'nothing' || this.labels.size === 0) this.endPass();
     else if (stored?.pass && stored.version === version) this.#beginPass(stored.pass);
     else {
@@ -144,7 +144,7 @@ export class StoredMembers {
    * in the future, and only a restart of each member limits its timers to their delays.
    */
   checkClock(): boolean {
-    if (this.pass !== undefined || !this.#isClockSetBack) return false;
+    if (this.pass !== undefined || !this.#isClockSetBack()) return false;
     this.#beginPass({ sinceMs: this.#loader.unixMs(), changesRecords: false });
     return true;
   }
@@ -158,7 +158,7 @@ export class StoredMembers {
 
   /** Decodes a stored row. If the running code needs another row, the next write replaces it. */
   convert(stored: Row, loader = this.#loader): ConvertedMember {
-    const options = { sinceMs: this.pass?.sinceMs, hasSummary: this.#hasSummaries };
+    const options = { sinceMs: this.pass?.sinceMs, hasSummary: this.#hasSummaries() };
     const member = convertedMember(loader, stored, options);
     if (member.changes !== 'nothing') this.#set(member.row);
     return member;
@@ -166,23 +166,23 @@ export class StoredMembers {
 
   /** Adds a member's row to the next write. Returns the summary, unless the row cannot have it. */
   store(name: Address, record: Uint8Array, summary: Summary): Summary | undefined {
-    const stored = this.#hasSummaries ? ifStorable([name, record], summary) : undefined;
+    const stored = this.#hasSummaries() ? ifStorable([name, record], summary) : undefined;
     this.#set([name, record, stored]);
     return stored;
   }
 
-  get #hasSummaries(): boolean {
+  #hasSummaries(): boolean {
     return hasClusterVersion8(this.#source.cluster);
   }
 
   /** Whether some members may not have been converted for the running code. */
-  get #isOutdated(): boolean {
+  #isOutdated(): boolean {
     const stored = this.#storedCode;
     const isSame = stored !== undefined && stored.fingerprint === this.#source.code?.fingerprint;
-    return !isSame || stored.pass !== undefined || this.#isClockSetBack;
+    return !isSame || stored.pass !== undefined || this.#isClockSetBack();
   }
 
-  get #isClockSetBack(): boolean {
+  #isClockSetBack(): boolean {
     const clockMs = this.#storedCode?.clockMs;
     return clockMs !== undefined && this.#loader.unixMs() < clockMs - CLOCK_MS.behind;
   }
@@ -207,7 +207,7 @@ export class StoredMembers {
   #storeCode(given?: number): void {
     const { code } = this.#source;
     if (code === undefined) return;
-    const kept = this.#isClockSetBack ? undefined : this.#storedCode?.clockMs;
+    const kept = this.#isClockSetBack() ? undefined : this.#storedCode?.clockMs;
     const clockMs = given ?? kept ?? this.#loader.unixMs() + CLOCK_MS.ahead;
     const next = { ...code, clockMs, ...(this.pass && { pass: this.pass }) };
     const text = JSON.stringify(next);

@@ -136,7 +136,7 @@ export class MachineStepper {
     return this.#run(() => {
       const fresh = copiedData();
       const input = fresh(ownInput === undefined ? spec.input : ownInput, 'declared');
-      const start = () => spec.machine.getInitialSnapshot(this.#rootScope, input);
+      const start = () => spec.machine.getInitialSnapshot(this.#rootScope(), input);
       const freshContext: typeof fresh = (data, origin) => {
         if (spec.persist) this.#fields = listOfFields(data);
         return fresh(data, origin);
@@ -287,7 +287,7 @@ export class MachineStepper {
     return checkedSnapshotOf(this.#options.name) ?? this.snapshot;
   }
 
-  get #rootScope(): ActorScope {
+  #rootScope(): ActorScope {
     return (this.#tree?.root as ActorScope | undefined) ?? this.#scope;
   }
 
@@ -446,7 +446,7 @@ export class MachineStepper {
   }
 
   #transition(event: AnyEventObject): void {
-    const next = transition(this.#options.spec.machine, this.snapshot, event, this.#rootScope);
+    const next = transition(this.#options.spec.machine, this.snapshot, event, this.#rootScope());
     // A wrapper of the machine may handle the event itself, and then XState reports no microstep.
     this.hasTakenTransition ||= next !== this.snapshot;
     this.#enter(next);

@@ -148,7 +148,7 @@ export class RowLog {
   /** The packed rows as they were at the start. Read them before the first write. */
   get stored(): DriverRows | undefined {
     assert(this.#token === 0, 'the totals of packed rows are read before the first write');
-    return this.#packed;
+    return this.#packed();
   }
 
   /** The value of an eager row after the last write. */
@@ -165,7 +165,7 @@ export class RowLog {
   get(key: RowKey): Row | undefined {
     const row = this.#changes.get(key) ?? this.#unapplied.get(key);
     if (row !== undefined) return row[1].length > 0 ? row : undefined;
-    const table = this.#packed?.tables[kindOfKey(this.#owner, key)];
+    const table = this.#packed()?.tables[kindOfKey(this.#owner, key)];
     if (table === undefined) return undefined;
     const [head] = encodeRow(this.#owner, [key, NO_VALUE]) as [Uint8Array];
     const record = table.get(head, head.length);
@@ -192,7 +192,7 @@ export class RowLog {
     }
     // Each other row is packed now, so the scan finds it whenever it begins.
     let later = Infinity;
-    const scan = this.#packed?.tables[kind].scan({ of: 'value', above, upTo });
+    const scan = this.#packed()?.tables[kind].scan({ of: 'value', above, upTo });
     for (let step = scan?.next(); step !== undefined; step = scan?.next()) {
       if (step.done) {
         later = step.value;
@@ -288,7 +288,7 @@ export class RowLog {
     storage.forget(from);
   }
 
-  get #packed(): DriverRows | undefined {
+  #packed(): DriverRows | undefined {
     return this.#own?.rows ?? this.#source.replica?.rows();
   }
 
