@@ -100,38 +100,41 @@ test('startStore: a failover is logged and counted, and counters survive a resta
   t.same(lines, [], 'onEvent gets no routine events');
 });
 
-test('startServer: a stalled replica makes it unready, and does not block a scrape', async (t) => {
-  const { telemetry, logged, ready } = await observed(t);
-  const server = await startServer({ telemetry, port: 0, dataDir: t.testdir() });
-  t.teardown(() => server.close());
-  const leader = await server.leader();
-  const [slow = '', other = ''] = server.groups[0]?.nodes.filter((it) => it !== leader) ?? [];
-  server.system.pause(slow);
-  for (let n = 0; n < 30; n++) await ask(server.port, 'SET', `k${n}`, 'v');
-  const behind = new RegExp(`replica ${slow} of group 1 is \\d\\d+ entries behind`);
-  await until(async () => behind.test((await server.whyNotReady()) ?? ''));
-  await until(async () => sumIn(await telemetry.metrics(), 'replica_lag_entries', slow) >= 30);
-  await until(async () => sumIn(await telemetry.metrics(), 'replica_up', slow) === 0);
-  server.system.pause(other);
-  await until(async () => sumIn(await telemetry.metrics(), 'has_leader', 'group="1"') === 0);
-  t.equal(await telemetry.whyNotReady(), 'no leader of group 1 is reachable');
-  await logged('leader_stepped_down', ({ source }) => source === leader);
-  for (const node of [slow, other]) server.system.resume(node);
+repeatTest(
+  'startServer: a stalled replica makes it unready, and does not block a scrape',
+  async (t) => {
+    const { telemetry, logged, ready } = await observed(t);
+    const server = await startServer({ telemetry, port: 0, dataDir: t.testdir() });
+    t.teardown(() => server.close());
+    const leader = await server.leader();
+    const [slow = '', other = ''] = server.groups[0]?.nodes.filter((it) => it !== leader) ?? [];
+    server.system.pause(slow);
+    for (let n = 0; n < 30; n++) await ask(server.port, 'SET', `k${n}`, 'v');
+    const behind = new RegExp(`replica ${slow} of group 1 is \\d\\d+ entries behind`);
+    await until(async () => behind.test((await server.whyNotReady()) ?? ''));
+    await until(async () => sumIn(await telemetry.metrics(), 'replica_lag_entries', slow) >= 30);
+    await until(async () => sumIn(await telemetry.metrics(), 'replica_up', slow) === 0);
+    server.system.pause(other);
+    await until(async () => sumIn(await telemetry.metrics(), 'has_leader', 'group="1"') === 0);
+    t.equal(await telemetry.whyNotReady(), 'no leader of group 1 is reachable');
+    await logged('leader_stepped_down', ({ source }) => source === leader);
+    for (const node of [slow, other]) server.system.resume(node);
 
-  let isWriting = true;
-  const writing = (async () => {
-    while (isWriting) await ask(server.port, 'INCR', 'count');
-  })();
-  await t.resolves(ready(), 'it is ready although writes never stop');
-  isWriting = false;
-  await writing;
+    let isWriting = true;
+    const writing = (async () => {
+      while (isWriting) await ask(server.port, 'INCR', 'count');
+    })();
+    await t.resolves(ready(), 'it is ready although writes never stop');
+    isWriting = false;
+    await writing;
 
-  const sets = sumIn(await telemetry.metrics(), 'commands_total', '"set"');
-  await ask(server.port, 'CONFIG', 'RESETSTAT');
-  await server.system.restart('redis-port');
-  t.ok(sets >= 30);
-  t.equal(sumIn(await telemetry.metrics(), 'commands_total', '"set"'), sets);
-});
+    const sets = sumIn(await telemetry.metrics(), 'commands_total', '"set"');
+    await ask(server.port, 'CONFIG', 'RESETSTAT');
+    await server.system.restart('redis-port');
+    t.ok(sets >= 30);
+    t.equal(sumIn(await telemetry.metrics(), 'commands_total', '"set"'), sets);
+  },
+);
 
 repeatTest('startStore: shard moves, membership changes and snapshots are logged', async (t) => {
   const { telemetry, all, logged, ready } = await observed(t);
@@ -269,7 +272,7 @@ test('startDurable: instances are counted, and their ids and data stay private',
   t.notMatch(await everything(), /SECRET/);
 });
 
-test('startServer: the certificate for clients has a metric and log events', async (t) => {
+repeatTest('startServer: the certificate for clients has a metric and log events', async (t) => {
   const { telemetry, all, logged } = await observed(t);
   const folder = t.testdir();
   const certs = join(folder, 'server');
@@ -339,7 +342,7 @@ test('startTelemetry: invalid options are refused', async (t) => {
   }
 });
 
-test('the alert rule sees the refused writes and the timeouts of the library', async (t) => {
+repeatTest('the alert rule sees the refused writes and the timeouts of the library', async (t) => {
   const rules = readFileSync(
     new URL('../../../../docs/monitoring/alerts.yml', import.meta.url),
     'utf8',

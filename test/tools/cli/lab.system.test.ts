@@ -126,7 +126,7 @@ test('the command and the playground find the same failure', {
   await page.close();
 });
 
-test('--json names every failing seed of a search', slow, async (t) => {
+repeatTest('--json names every failing seed of a search', slow, async (t) => {
   save(COUNTS_TWICE);
   const { searches } = JSON.parse((await lab('3A/Search raft.ts --seeds 1..40 --json')).stdout);
   const search = testOf(await load({ 'raft.ts': COUNTS_TWICE }), 'A/Search');

@@ -174,7 +174,7 @@ test('the playground plays a shop by clicks on its arrows', inChromium, async (t
   await stop();
 });
 
-test(
+repeatTest(
   'under run, an arrow opens the dialog, and a failed member is found',
   inChromium,
   async (t) => {

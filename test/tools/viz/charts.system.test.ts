@@ -167,7 +167,7 @@ repeatTest('the overviews are readable on a phone and next to a story', inChromi
   }
 });
 
-test("a violation's banner takes no space from the chart", inChromium, async (t) => {
+repeatTest("a violation's banner takes no space from the chart", inChromium, async (t) => {
   const page = await open(t, `${PAGE}#story=figure-8-without&part=3`);
   await waitUntilReadable(page);
   const before = await page.locator('.chart-sheet').boundingBox();
@@ -207,7 +207,7 @@ test('a version 1 trace opens, with markup as text and any chart', inChromium, a
   await badge(page, 's0.a', 'user').waitFor();
 });
 
-test('a shared transition is highlighted in both views', inChromium, async (t) => {
+repeatTest('a shared transition is highlighted in both views', inChromium, async (t) => {
   const page = await open(t);
   const show = (model: ChartModel, values: readonly string[]): Promise<void> => {
     const header = { trace: 'conclave', version: 1, host: 'threads', seed: null, scenario: null };
@@ -238,7 +238,7 @@ async function openTrace(page: Page, lines: readonly object[]): Promise<void> {
   await page.keyboard.press('End');
 }
 
-test(
+repeatTest(
   'task lifecycle: the task of a killed or stalled worker is idle again',
   inChromium,
   async (t) => {

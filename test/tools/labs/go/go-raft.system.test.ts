@@ -147,13 +147,13 @@ for (const [at, folder] of firstOrAll(GO_FOLDERS.length === 0 ? [''] : GO_FOLDER
   });
 }
 
-test('a burst of Start calls shares its messages', withGo, async (t) => {
+repeatTest('a burst of Start calls shares its messages', withGo, async (t) => {
   const raft = withMistake(await testRaft(), 'signals');
   t.same(failuresOf(raft, /Count/, 0), []);
   t.match(stepsOf(raft, 'B/Count'), /gets start\(1\), the first of 12 in a row: returns index 1/);
 });
 
-test("the log's size is the course's, also on a server that is down", withGo, async (t) => {
+repeatTest("the log's size is the course's, also on a server that is down", withGo, async (t) => {
   const sizes: number[] = [];
   play(goRaft(await testRaft()), function* (lab) {
     for (const command of [1, 1, 1, lab.command()]) {
@@ -182,7 +182,7 @@ test('a call waits for its handler while the server is up and connected', withGo
   }
 });
 
-test('lost calls and reads of the clock do not stall a correct Raft', withGo, async (t) => {
+repeatTest('lost calls and reads of the clock do not stall a correct Raft', withGo, async (t) => {
   const code = await testRaft();
   const terms: number[] = [];
   play(withMistake(code, 'selects'), function* (lab) {
@@ -218,7 +218,7 @@ test('the search takes no current request for an outdated one', withGo, async (t
     t.ok(term >= Object(decodeRpc(envelope.payload)).Term);
 });
 
-test('the service rejects what the tester of its year rejects', withGo, async (t) => {
+repeatTest('the service rejects what the tester of its year rejects', withGo, async (t) => {
   const code = await testRaft();
   const cases = [
     ['snapshot-in-state', 'SnapshotBasic', {}, /a log of \d+ bytes/],
@@ -236,13 +236,17 @@ test('the service rejects what the tester of its year rejects', withGo, async (t
   }
 });
 
-test('a story gives no term for a server whose GetState has never returned', withGo, async (t) => {
-  const code = await testRaft();
-  const tester = { ...code.tester, readsDuringMake: false };
-  const story = storyOf(withMistake({ ...code, tester }, 'applies-in-make'), 'B/BasicAgree');
-  t.match(story, 'ends as non-leader in an unknown term');
-  t.notMatch(story, 'term 0');
-});
+repeatTest(
+  'a story gives no term for a server whose GetState has never returned',
+  withGo,
+  async (t) => {
+    const code = await testRaft();
+    const tester = { ...code.tester, readsDuringMake: false };
+    const story = storyOf(withMistake({ ...code, tester }, 'applies-in-make'), 'B/BasicAgree');
+    t.match(story, 'ends as non-leader in an unknown term');
+    t.notMatch(story, 'term 0');
+  },
+);
 
 scaledTest('a Raft whose calls wait for its lock is not accused', withGo, async (t) => {
   const slow = withMistake(await testRaft(), 'slow');

@@ -1,12 +1,11 @@
 /** Three servers hold one group each. One of them stops, and takes the controller with it. */
 import { join } from 'node:path';
-import { t as file } from 'tap';
+import { t as file, test } from 'tap';
 import { createMachine } from 'xstate';
 import { shardOf as shardOfInstance } from '../../../actors/durable/protocol.js';
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
 import { connectDurable, startDurable } from '../../../src/entry/lazy.js';
 import type * as Conclave from '../../../src/index.js';
-import { repeatTest, test } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { importPrevious, skip } from '../../upgrade/previous-release.js';
 import { ask, Fleet, freePorts } from '../bootstrap/fleet.js';
@@ -42,49 +41,46 @@ test('group outage: old and new clients keep using other groups', { skip }, asyn
   await Promise.all([t.rejects(stalled, { code: 'CLOSED' }), running.close()]);
 });
 
-repeatTest(
-  'group outage: durable clients keep running the instances of the other groups',
-  async (t) => {
-    const states = { idle: { on: { go: 'busy' } }, busy: { after: { 1: 'done' } }, done: {} };
-    const machines = { job: createMachine({ initial: 'idle', states }) };
-    const [folder, ports] = [t.testdir(), await freePorts(3)];
-    const servers = ports.map((port) => `127.0.0.1:${port}`);
-    const options = { machines, join: servers, groups: 3, replicas: 1, shards: SHARDS };
-    const hosts = await Promise.all(
-      ports.map((peerPort, at) => {
-        return startDurable({
-          ...options,
-          name: `s${at}`,
-          peerPort,
-          dataDir: join(folder, `s${at}`),
-        });
-      }),
-    );
-    t.teardown(() => Promise.all(hosts.map((it) => it.close())));
-    const { groups } = await (hosts[1] as (typeof hosts)[1]).store.admin().status();
-    const lost = groups.filter(({ leader }) => leader?.endsWith('@s0')).flatMap((it) => it.shards);
-    const connect = async () => {
-      const client = await connectDurable({ machines, servers: servers.slice(1) });
-      t.teardown(() => client.close());
-      return client;
-    };
-    const running = await connect();
-    await hosts[0]?.close();
-
-    for (const [at, client] of [await connect(), running].entries()) {
-      const ids = KEYS.map((key) => `${key}-${at}`);
-      const served = ids.filter((id) => !lost.includes(shardOfInstance(`job/${id}`, SHARDS)));
-      const finished = served.map(async (id) => {
-        const job = await client.create('job', id);
-        await job.send({ type: 'go' });
-        return (await job.waitFor((it) => it.matches('done'))).value;
+test('group outage: durable clients keep running the instances of the other groups', async (t) => {
+  const states = { idle: { on: { go: 'busy' } }, busy: { after: { 1: 'done' } }, done: {} };
+  const machines = { job: createMachine({ initial: 'idle', states }) };
+  const [folder, ports] = [t.testdir(), await freePorts(3)];
+  const servers = ports.map((port) => `127.0.0.1:${port}`);
+  const options = { machines, join: servers, groups: 3, replicas: 1, shards: SHARDS };
+  const hosts = await Promise.all(
+    ports.map((peerPort, at) => {
+      return startDurable({
+        ...options,
+        name: `s${at}`,
+        peerPort,
+        dataDir: join(folder, `s${at}`),
       });
-      t.same(new Set(await Promise.all(finished)), new Set(['done']));
-    }
-  },
-);
+    }),
+  );
+  t.teardown(() => Promise.all(hosts.map((it) => it.close())));
+  const { groups } = await (hosts[1] as (typeof hosts)[1]).store.admin().status();
+  const lost = groups.filter(({ leader }) => leader?.endsWith('@s0')).flatMap((it) => it.shards);
+  const connect = async () => {
+    const client = await connectDurable({ machines, servers: servers.slice(1) });
+    t.teardown(() => client.close());
+    return client;
+  };
+  const running = await connect();
+  await hosts[0]?.close();
 
-repeatTest('group outage: a Redis server stays ready, and takes over the clients', async (t) => {
+  for (const [at, client] of [await connect(), running].entries()) {
+    const ids = KEYS.map((key) => `${key}-${at}`);
+    const served = ids.filter((id) => !lost.includes(shardOfInstance(`job/${id}`, SHARDS)));
+    const finished = served.map(async (id) => {
+      const job = await client.create('job', id);
+      await job.send({ type: 'go' });
+      return (await job.waitFor((it) => it.matches('done'))).value;
+    });
+    t.same(new Set(await Promise.all(finished)), new Set(['done']));
+  }
+});
+
+test('group outage: a Redis server stays ready, and takes over the clients', async (t) => {
   const words = ['--groups', '3', '--replicas', '1', '--shards', `${SHARDS}`];
   const fleet = await Fleet.of(t, ['a', 'b', 'c'], ...words);
   const [healthPort] = await freePorts(1);
