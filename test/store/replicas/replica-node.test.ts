@@ -35,7 +35,7 @@ function follower(rsm = DEFAULT_RSM_OPTIONS) {
     snapshot: () => NOTHING,
     restore: ignore,
   };
-  const binding = workingReplicaBinding({ options: {}, rsm, beginTogether: true }, () => {
+  const binding = workingReplicaBinding({ rsm, beginTogether: true }, () => {
     const gate = { allows: () => true, connect: ignore };
     return { machine, checks: { gate, sample: () => appliedCount, canSnapshotAtEnd: () => true } };
   });

@@ -21,7 +21,6 @@ import { ClockWatch } from './clock-watch.js';
 import { connectFailureHints } from './failure-hints.js';
 import { connectKeepalives } from './keepalives.js';
 import { MemoryGauge } from './memory-gauge.js';
-import { rehearseFailovers } from './rehearsal.js';
 import { laterIn, SnapshotTaker } from './snapshot-taker.js';
 import { connectWakeUps } from './wake-ups.js';
 
@@ -62,16 +61,6 @@ export interface ReplicaParts {
   readonly hintDelayMs?: number;
 }
 
-/** The replicas of a thread share their compiled code, so one rehearsal serves them all. */
-let hasRehearsed = false;
-
-/** Only a cluster with the default timeouts detects silence, and fails over in milliseconds. */
-function rehearseOnce({ thread }: PortContext, input: RsmSpawnInput): void {
-  if (hasRehearsed || thread === undefined || !input.options.silenceMicros) return;
-  hasRehearsed = true;
-  rehearseFailovers(input);
-}
-
 /** The binding of a replica. Each incarnation gets a new state machine. */
 export function replicaBinding(input: unknown, create: () => StateMachine): ActorBinding {
   return workingReplicaBinding(input, () => ({ machine: create() }));
@@ -86,7 +75,6 @@ export function workingReplicaBinding(
   return {
     definition: rsmActor,
     ports: (context: PortContext) => {
-      rehearseOnce(context, input as RsmSpawnInput);
       const archive = entriesIn(context.thread?.archive);
       const log = new LogCache({ archive, recentBytes, isReused: true });
       if (archive === undefined) log.retainedBytesMax = logMemoryBytes;
