@@ -31,6 +31,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
   const telemetry = openLog(invocation, values);
   const kind = serverKindOf(values);
   const options = serverOptions(values);
+  tuneCompilers();
   // Check the port first, so that a conflict is reported before anything starts.
   const { httpPort = DEFAULT_HTTP_PORT, httpSocket, allowFaults } = values;
   const hasPage = wantsPage(kind, values);
@@ -45,7 +46,6 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
       await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
     }
     server = await startKind(kind, { ...options, signal, telemetry }, values.system);
-    tuneCompilers();
     const { shown } = server;
     if (shown) feedPages(shown.store, shown.frontEnd, { password: options.password, allowFaults });
     const page = await opening;

@@ -13,8 +13,8 @@ const FLAGS = [
 ];
 
 /**
- * Call this once the server has started its threads. After a change of flags, V8 rejects the
- * precompiled modules of Node.js, so each new thread starts more slowly.
+ * Call this before the server starts its threads, or the flags gain little. After a change of
+ * flags, V8 rejects the precompiled modules of Node.js, so those threads start more slowly.
  */
 export function tuneCompilers(): void {
   for (const flag of FLAGS) setFlagsFromString(flag);
